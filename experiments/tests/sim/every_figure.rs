@@ -165,7 +165,7 @@ impl SimulatedRun {
     fn lenient_goals(&self) -> Vec<Oracle> {
         let figures = observe(&self.facts, self.events.clone()).figures;
         let mut all = rows(&figures);
-        all.extend(during_faults(&all, &figures.phases));
+        all.extend(during_faults(&all, &figures));
         let goal = |row: &SummaryRow| {
             let metric = match row.phase.as_str() {
                 WHOLE => row.metric.clone(),

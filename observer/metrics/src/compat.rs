@@ -47,7 +47,7 @@ released_struct! {
         clocks: Vec<ClockFigures>,
         excluded: Vec<ExcludedCount>,
     }
-    drops { store: None, selection: None, windows: Vec::new(), rates: Vec::new(), loss_episodes: Vec::new(), shows_every_loss: false, failures: None, timed_by_nodes: None, unjudged_reads: None, multi_key: None, coverage: None, service_incidents: Vec::new(), other_hint_ends: Default::default(), }
+    drops { interrupted_phases: Default::default(), store: None, selection: None, windows: Vec::new(), rates: Vec::new(), loss_episodes: Vec::new(), shows_every_loss: false, failures: None, timed_by_nodes: None, unjudged_reads: None, multi_key: None, coverage: None, service_incidents: Vec::new(), other_hint_ends: Default::default(), }
 }
 
 released_traits!(Figures: Serialize, Deserialize);

@@ -12,7 +12,7 @@ mod statistic;
 pub(crate) use basis::{Basis, EACH_REPLICA, Events, OptionalMetric};
 pub(crate) use laws::Exemption;
 pub use laws::Law;
-pub use name::{DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureName, IN, THE_FAULT};
+pub use name::{BETWEEN_FAULTS, DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureName, IN, THE_FAULT};
 pub use properties::{Aggregation, ComparisonStyle, Subject, Unit, Visibility};
 pub(crate) use properties::{Direction, Flaw, Numbering, Quantity, TimelineExtent};
 pub use statistic::{STATISTICS, Statistic};
@@ -177,6 +177,7 @@ impl<'a> FigureDefinition<'a> {
                 };
                 match self.phase {
                     Some(phase @ (FAULTS | THE_FAULT)) => format!("{label}{site} during {phase}"),
+                    Some(BETWEEN_FAULTS) => format!("{label}{site} {BETWEEN_FAULTS}"),
                     Some(phase) => match after_fault(phase) {
                         Some(after) => format!("{label}{site} {after}"),
                         None => format!("{label}{site} during “{phase}”"),

@@ -35,6 +35,7 @@ pub use writes::{Divergence, LossEpisode, WriteLifecycle};
 
 use crate::oracle::OracleResult;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::num::NonZero;
 use tidemark_core::event::{DetailLevel, FaultSpan, FaultType, Milestone, OperationKind, Outcome};
 use tidemark_history::ClockFigures;
@@ -59,6 +60,9 @@ pub struct Figures {
     pub whole: PhaseFigures,
     /// The measured time, split wherever a fault began or ended.
     pub phases: Vec<PhaseFigures>,
+    /// The phases that others interrupt, as happens with repeating faults, each with its total length in seconds.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub interrupted_phases: BTreeMap<String, f64>,
     /// The spans of time that the plan has named.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub windows: Vec<PhaseFigures>,
@@ -154,6 +158,12 @@ impl Figures {
     /// The phases, the spans that the plan has named, and the whole measured time.
     pub fn spans(&self) -> impl Iterator<Item = &PhaseFigures> + Clone {
         self.phases.iter().chain(&self.windows).chain([&self.whole])
+    }
+
+    /// For how many seconds a phase lasted.
+    pub(crate) fn length_s(&self, phase: &PhaseFigures) -> f64 {
+        let interrupted = self.interrupted_phases.get(&phase.name).copied();
+        interrupted.unwrap_or(phase.until_s - phase.from_s)
     }
 }
 
@@ -283,7 +293,8 @@ impl FaultFigures {
 /// A span of the measured time, and what clients saw in it. An operation belongs to the phase in which it started.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PhaseFigures {
-    /// Names of the faults in force, joined by ` + `; `quiet` before the first fault, `after <fault>` once none is in force.
+    /// Names of the faults in force, joined by ` + `; `quiet` before the first fault, `between faults` between the repetitions of one,
+    /// and `after <fault>` once none is left.
     pub name: String,
     /// When the phase began, in seconds since the run's epoch.
     pub from_s: f64,

@@ -1,5 +1,8 @@
 //! The measured time of a run, cut into phases wherever a fault begins or ends.
+//!
+//! The repetitions of a fault share one phase, and so does the calm between them. Such a phase consists of several *stretches* of time.
 
+use crate::definition::BETWEEN_FAULTS;
 use crate::measured::WHOLE;
 use crate::tally::BLOCK;
 use std::collections::BTreeSet;
@@ -12,8 +15,10 @@ use tidemark_core::time::nanoseconds;
 pub(crate) struct Phases {
     /// The faults, in the order of their starts.
     spans: Vec<FaultSpan>,
-    /// The times at which a new phase begins, sorted.
-    cuts: Vec<Duration>,
+    /// The stretches in order of time, also those that are only planned so far.
+    stretches: Vec<Stretch>,
+    /// What defines each phase, in the order of their first stretches.
+    conditions: Vec<Conditions>,
     started: Option<Duration>,
     healed: Option<Duration>,
     last: Option<Milestone>,
@@ -22,13 +27,38 @@ pub(crate) struct Phases {
     load_end: Option<Duration>,
 }
 
-/// A span of the measured time in which the same faults are in force.
+/// A span of the measured time in which nothing changes. It lasts until the next one begins.
+struct Stretch {
+    from: Duration,
+    /// The index of its phase.
+    phase: usize,
+}
+
+/// What the stretches of one phase have in common.
+#[derive(PartialEq, Eq)]
+struct Conditions {
+    /// How often a fault that does not repeat has begun or ended. That always begins new phases.
+    changes: usize,
+    name: String,
+    has_fault: bool,
+}
+
+/// The part of the measured time in which the same faults are in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Phase {
     pub(crate) name: String,
     pub(crate) from: Duration,
     pub(crate) until: Duration,
+    /// The total length of the phase's stretches, which may be less than the time between its ends.
+    pub(crate) length: Duration,
     pub(crate) fault: bool,
+}
+
+impl Phase {
+    /// True if other phases lie between the ends of this one.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.length < self.until - self.from
+    }
 }
 
 /// Where an instant lies in the measured time: in which phase, and in which of the short blocks that intervals are resampled from.
@@ -47,22 +77,25 @@ pub struct Window {
 }
 
 impl Window {
-    /// The window as a phase, cut off at the `end` of the run.
-    pub(crate) fn phase(&self, end: Duration) -> Phase {
+    /// The window as a phase, cut off at the `end` of the run. It has a fault if one of the `faults` is in force in any part of it.
+    pub(crate) fn phase(&self, end: Duration, faults: &[FaultSpan]) -> Phase {
         let from = self.span.start;
+        let until = self.span.end.min(end).max(from);
         Phase {
             name: self.name.clone(),
             from,
-            until: self.span.end.min(end).max(from),
-            fault: false,
+            until,
+            length: until - from,
+            fault: (faults.iter()).any(|fault| fault.from.max(from) < fault.until.min(until)),
         }
     }
 }
 
-/// Whether a phase comes before all faults, during some, or after one. Faults are given by their names.
+/// Whether a phase comes before all faults, during some, between the repetitions of one, or after one. Faults are given by their names.
 pub(crate) enum PhaseKind<'a> {
     Before,
     During(Vec<&'a str>),
+    Between,
     After(&'a str),
 }
 
@@ -71,7 +104,7 @@ impl PhaseKind<'_> {
     pub(crate) fn faults(&self) -> &[&str] {
         match self {
             Self::During(faults) => faults,
-            Self::Before | Self::After(_) => &[],
+            Self::Before | Self::Between | Self::After(_) => &[],
         }
     }
 
@@ -79,6 +112,7 @@ impl PhaseKind<'_> {
         match self {
             Self::Before => "quiet".to_owned(),
             Self::During(faults) => faults.join(" + "),
+            Self::Between => BETWEEN_FAULTS.to_owned(),
             Self::After(fault) => format!("after {fault}"),
         }
     }
@@ -86,21 +120,24 @@ impl PhaseKind<'_> {
 
 impl Phases {
     pub(crate) fn new(load_start: Option<Duration>, load_end: Option<Duration>) -> Self {
-        Self {
+        let mut phases = Self {
             load_start,
             load_end,
             ..Self::default()
-        }
+        };
+        phases.divide_from(Duration::ZERO);
+        phases
     }
 
     /// Records a fault or a milestone, and recomputes where phases begin.
     pub(crate) fn observe(&mut self, event: &Event) {
-        match event {
+        let changed_from = match event {
             Event::Fault(span) => {
                 // A fault is reported again when it ends, and the new report replaces the old one.
                 self.spans.retain(|other| !other.is_same(span));
                 let index = self.spans.partition_point(|other| other.from <= span.from);
                 self.spans.insert(index, (**span).clone());
+                span.from
             }
             Event::Milestone { at, milestone } => {
                 match milestone {
@@ -109,6 +146,11 @@ impl Phases {
                     Milestone::Ended | Milestone::Interrupted | Milestone::Aborted => {}
                 }
                 self.last = Some(*milestone);
+                if *milestone == Milestone::Started {
+                    Duration::ZERO
+                } else {
+                    *at
+                }
             }
             // The first operations can return before the milestone: they may take no time, or the milestone may be recorded late.
             Event::Returned(operation)
@@ -118,34 +160,80 @@ impl Phases {
                         .is_some_and(|start| start <= operation.invoked) =>
             {
                 self.started = self.load_start;
+                Duration::ZERO
             }
             _ => return,
+        };
+        self.divide_from(changed_from);
+    }
+
+    /// Divides the measured time into stretches again, beginning with the one that contains `at`.
+    fn divide_from(&mut self, at: Duration) {
+        let kept = self
+            .stretches
+            .partition_point(|stretch| stretch.from < at)
+            .saturating_sub(1);
+        let mut next = match kept {
+            0 => Some(self.started()),
+            _ => Some(self.stretches[kept].from).filter(|from| !self.is_after_load(*from)),
+        };
+        self.stretches.truncate(kept);
+        let used = self.stretches.iter().map(|stretch| stretch.phase + 1).max();
+        self.conditions.truncate(used.unwrap_or(0));
+
+        while let Some(from) = next {
+            let conditions = self.conditions_at(from);
+            let known = self
+                .conditions
+                .iter()
+                .position(|other| *other == conditions);
+            let phase = known.unwrap_or_else(|| {
+                self.conditions.push(conditions);
+                self.conditions.len() - 1
+            });
+            self.stretches.push(Stretch { from, phase });
+
+            let edges = self
+                .spans
+                .iter()
+                .flat_map(|span| [span.from, span.until, last_end(span)]);
+            next = edges
+                .filter(|edge| *edge > from)
+                .min()
+                .filter(|edge| !self.is_after_load(*edge));
         }
-        let inside = |cut: &Duration| *cut > self.started() && !self.is_after_load(*cut);
-        let edges = self.spans.iter().flat_map(|span| {
-            let (from, until) = span.extent();
-            [from, until]
-        });
-        self.cuts = edges.filter(inside).collect();
-        self.cuts.sort_unstable();
-        self.cuts.dedup();
+    }
+
+    fn conditions_at(&self, at: Duration) -> Conditions {
+        let singles = self.spans.iter().filter(|span| span.series.is_none());
+        let edges = singles.flat_map(|span| [span.from, span.until]);
+        let kind = self.kind(at);
+        Conditions {
+            changes: edges.filter(|edge| *edge <= at).count(),
+            name: kind.name(),
+            has_fault: !kind.faults().is_empty(),
+        }
     }
 
     /// The phase and time block that contain `at`. `None` before the measured time. Any time after it belongs to the last phase.
     pub(crate) fn place(&self, at: Duration) -> Option<PhaseAndBlock> {
         let since = at.checked_sub(self.started?)?;
         Some(PhaseAndBlock {
-            phase: self.cuts.partition_point(|cut| *cut <= at),
+            phase: self.stretches[self.stretches_until(at).checked_sub(1)?].phase,
             block: u32::try_from(nanoseconds(since) / nanoseconds(BLOCK)).unwrap_or(u32::MAX),
         })
     }
 
-    /// The first time later than `after` at which a phase begins, or the load runs out.
+    /// The first time later than `after` at which the phase may change, or the load runs out.
     pub(crate) fn next_cut(&self, after: Duration) -> Option<Duration> {
-        self.cuts
-            .get(self.cuts.partition_point(|cut| *cut <= after))
-            .copied()
+        let next = self.stretches.get(self.stretches_until(after).max(1));
+        next.map(|stretch| stretch.from)
             .or(self.load_end.filter(|end| *end > after))
+    }
+
+    /// The number of stretches that have begun by the time `at`.
+    fn stretches_until(&self, at: Duration) -> usize {
+        self.stretches.partition_point(|stretch| stretch.from <= at)
     }
 
     /// The measured time is cut into short blocks, which are resampled for confidence intervals. Returns the index of the block that
@@ -198,58 +286,73 @@ impl Phases {
     /// The phases so far, each with a unique name. If the measured time has not ended, the last phase lasts until `end`.
     pub(crate) fn all(&self, end: Duration) -> Vec<Phase> {
         let until = self.measured_until(end).max(self.started());
-        // Later cuts are only planned: a fault may still end at another time.
-        let cuts = self.cuts.iter().copied().filter(|cut| *cut < until);
-        let starts = std::iter::once(self.started()).chain(cuts.clone());
+        // Later stretches are only planned: a fault may still end at another time.
+        let begun = self
+            .stretches
+            .partition_point(|stretch| stretch.from < until)
+            .max(1);
+        let stretches = &self.stretches[..begun];
+        let ends = stretches[1..].iter().map(|next| next.from).chain([until]);
         let mut phases: Vec<Phase> = Vec::new();
-        for (from, until) in starts.zip(cuts.chain(std::iter::once(until))) {
-            let kind = self.kind(from);
-            let fault = !kind.faults().is_empty();
-            // The name of a fault always means that fault, whatever the user has called it.
-            let is_taken = |name: &String| {
-                name == WHOLE
-                    || phases.iter().any(|phase| phase.name == *name)
-                    || (kind.faults() != [name.as_str()]
-                        && self.spans.iter().any(|span| span.name == *name))
-            };
-            let mut name = kind.name();
-            let mut number = 1;
-            while is_taken(&name) {
-                number += 1;
-                name = format!("{} ({number})", kind.name());
+        for (Stretch { from, phase }, until) in stretches.iter().zip(ends) {
+            if *phase == phases.len() {
+                phases.push(Phase {
+                    name: self.unique_name(*from, &phases),
+                    from: *from,
+                    until,
+                    length: Duration::ZERO,
+                    fault: self.conditions[*phase].has_fault,
+                });
             }
-            phases.push(Phase {
-                name,
-                from,
-                until: until.max(from),
-                fault,
-            });
+            phases[*phase].until = until;
+            phases[*phase].length += until - *from;
         }
         phases
     }
 
-    /// The faults that are in force in the phase that begins at `from` or, if there are none, the fault that ended last before it.
-    pub(crate) fn kind(&self, from: Duration) -> PhaseKind<'_> {
-        let in_force = self.spans.iter().filter(|span| {
-            let (begin, end) = span.extent();
-            begin <= from && from < end
-        });
-        let mut names: Vec<&str> = in_force.map(|span| span.name.as_str()).collect();
+    /// The name of the phase that begins at `from`, with a number if one of the `earlier` phases has it already.
+    fn unique_name(&self, from: Duration, earlier: &[Phase]) -> String {
+        let kind = self.kind(from);
+        // The name of a fault always means that fault, whatever the user has called it.
+        let is_taken = |name: &String| {
+            name == WHOLE
+                || earlier.iter().any(|phase| phase.name == *name)
+                || (kind.faults() != [name.as_str()]
+                    && self.spans.iter().any(|span| span.name == *name))
+        };
+        let mut name = kind.name();
+        let mut number = 1;
+        while is_taken(&name) {
+            number += 1;
+            name = format!("{} ({number})", kind.name());
+        }
+        name
+    }
+
+    /// The faults that are in force at the time `at` or, if there are none, where that time lies among the faults.
+    pub(crate) fn kind(&self, at: Duration) -> PhaseKind<'_> {
+        let begun = || self.spans.iter().take_while(|span| span.from <= at);
+        let mut in_force = Vec::from_iter(begun().filter(|span| at < span.until));
+        // Two repeating faults make the same phase, whichever has struck first this time.
+        in_force.sort_by_key(|span| (span.extent().0, span.series.map(|_| &span.name)));
+        let mut names = Vec::from_iter(in_force.iter().map(|span| span.name.as_str()));
         let mut seen_names = BTreeSet::new();
         names.retain(|name| seen_names.insert(*name));
         if !names.is_empty() {
             return PhaseKind::During(names);
         }
-        let end_of = |span: &&FaultSpan| {
-            let (_, end) = span.extent();
-            end
-        };
-        let ended = self.spans.iter().filter(|span| end_of(span) <= from);
-        match ended.max_by_key(end_of) {
+        match begun().max_by_key(|span| last_end(span)) {
+            Some(last) if at < last_end(last) => PhaseKind::Between,
             Some(last) => PhaseKind::After(&last.name),
             None => PhaseKind::Before,
         }
     }
+}
+
+/// When a fault is over, with all its repetitions. One on the leader may have to wait for an election, and so end later than planned.
+fn last_end(span: &FaultSpan) -> Duration {
+    let (_, planned) = span.extent();
+    planned.max(span.until)
 }
 
 #[cfg(test)]
@@ -274,7 +377,7 @@ mod tests {
         faults: &[(&str, u64, u64)],
         expected: &[(&str, u64, u64)],
     ) {
-        let mut phases = Phases::default();
+        let mut phases = Phases::new(None, None);
         for (at, milestone) in [(started, Milestone::Started), (healed, Milestone::Healed)] {
             let at = Duration::from_secs(at);
             phases.observe(&Event::Milestone { at, milestone });
@@ -326,7 +429,7 @@ mod tests {
     /// If this fails, a run in progress has phases that have not begun yet, or counts a fault twice.
     #[test]
     fn a_fault_is_told_again_when_it_ends() {
-        let mut phases = Phases::default();
+        let mut phases = Phases::new(None, None);
         let at = Duration::from_secs;
         phases.observe(&Event::Milestone {
             at: at(0),
@@ -348,9 +451,10 @@ mod tests {
         assert_eq!(phases.spans().len(), 1);
     }
 
+    /// If this fails, the calm between the repetitions of a fault counts as a time of faults.
     #[test]
-    fn a_series_is_one_phase() {
-        let mut phases = Phases::default();
+    fn the_repetitions_of_a_fault_share_a_phase_and_so_does_the_calm_between_them() {
+        let mut phases = Phases::new(None, None);
         let at = Duration::from_secs;
         for (when, milestone) in [(0, Milestone::Started), (20, Milestone::Healed)] {
             let at = at(when);
@@ -364,12 +468,19 @@ mod tests {
             phases.observe(&Event::Fault(span));
         }
         let all = phases.all(at(20)).into_iter();
-        let all: Vec<_> = all.map(|phase| (phase.name, phase.from)).collect();
-        let expected = [("quiet", 0), ("again", 4), ("after again", 9)];
+        let all = all.map(|phase| (phase.name, [phase.from, phase.until, phase.length]));
+        let expected = [
+            ("quiet", [0, 4, 4]),
+            ("again", [4, 9, 3]),
+            ("between faults", [5, 8, 2]),
+            ("after again", [9, 20, 11]),
+        ];
         assert_eq!(
-            all,
-            expected.map(|(name, from)| (name.to_owned(), at(from)))
+            Vec::from_iter(all),
+            expected.map(|(name, times)| (name.to_owned(), times.map(at)))
         );
+        let places = (3..10).map(|second| phases.place(at(second)).unwrap().phase);
+        assert_eq!(Vec::from_iter(places), [0, 1, 2, 1, 2, 1, 3]);
     }
 
     #[test]
@@ -390,7 +501,7 @@ mod tests {
 
     #[test]
     fn nothing_is_placed_before_the_start() {
-        let mut phases = Phases::default();
+        let mut phases = Phases::new(None, None);
         let at = Duration::from_secs(2);
         phases.observe(&Event::Milestone {
             at,

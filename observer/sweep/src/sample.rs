@@ -70,7 +70,7 @@ impl RunSummary {
     #[doc(hidden)]
     pub fn of_run(figures: &Figures, hlog: &str, scale: f64) -> Result<Self, HlogError> {
         let mut rows = rows(figures);
-        rows.extend(during_faults(&rows, &figures.phases));
+        rows.extend(during_faults(&rows, figures));
         let phases = figures.phases.iter();
         Ok(Self {
             phases: phases

@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tidemark_console::diagnostic::error::{PlanError, meant};
 use tidemark_console::diagnostic::path::Path;
-use tidemark_metrics::definition::{FAULTS, FigureDefinition, FigureName, THE_FAULT, Unit};
+use tidemark_metrics::definition::{
+    BETWEEN_FAULTS, FAULTS, FigureDefinition, FigureName, THE_FAULT, Unit,
+};
 use tidemark_metrics::measured::WHOLE;
 use tidemark_metrics::oracle::Oracle;
 use toml::{Table, Value as Toml};
@@ -195,7 +197,7 @@ pub(crate) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Opti
         return None;
     }
     let phase = phase.strip_prefix("after ").unwrap_or(phase);
-    let is_known = |name: &str| faults.contains(name) || name == "quiet";
+    let is_known = |name: &str| faults.contains(name) || name == "quiet" || name == BETWEEN_FAULTS;
     // The second phase of a name is “cut (2)”, and the phase of two faults is “cut + crash”.
     let (bare, number) = phase.rsplit_once(" (").unwrap_or((phase, ""));
     let bare = match number.trim_end_matches(')').parse::<u32>() {

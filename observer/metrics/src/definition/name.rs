@@ -68,6 +68,8 @@ pub const IN: &str = " in ";
 pub const FAULTS: &str = "faults";
 /// Another name for [`FAULTS`].
 pub const THE_FAULT: &str = "the fault";
+/// The name of the phase in which a repeating fault has ended, and is still to strike again.
+pub const BETWEEN_FAULTS: &str = "between faults";
 
 #[cfg(test)]
 mod tests {

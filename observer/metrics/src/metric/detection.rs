@@ -108,7 +108,7 @@ impl Metric for Detection {
         if self.watchers.values().all(BTreeMap::is_empty) {
             return MaybeMeasured::Missing("there is no failure detector".to_owned());
         }
-        let lengths = run.phases.iter().map(|phase| phase.until - phase.from);
+        let lengths = run.phases.iter().map(|phase| phase.length);
         let minutes = lengths.sum::<Duration>().as_secs_f64() / 60.0;
         let per_minute = |count: u64| (minutes > 0.0).then(|| count as f64 / minutes);
         let errors = &self.errors;

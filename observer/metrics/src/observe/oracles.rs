@@ -34,7 +34,7 @@ pub fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResult> {
         return Vec::new();
     }
     let mut rows = rows(figures);
-    rows.extend(during_faults(&rows, &figures.phases));
+    rows.extend(during_faults(&rows, figures));
     let checked = oracles.iter().map(|oracle| {
         let name = FigureName::parse(&oracle.metric);
         let metric = name.without_phase().to_string();

@@ -141,6 +141,7 @@ pub(super) fn phase(
         k_staleness: stale.k,
         caught_up_s: stale
             .behind
+            .filter(|_| !span.is_interrupted())
             .map(|last| last.saturating_sub(span.from).as_secs_f64()),
         siblings,
         messages: touches.messages.clone(),

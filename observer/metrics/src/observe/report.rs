@@ -30,10 +30,13 @@ impl RunObserver {
             holdings: &self.holdings,
             appended: &self.appended,
         };
+        let from = self.phases.started();
+        let until = self.phases.measured_until(self.end).max(from);
         let whole = Phase {
             name: WHOLE.to_owned(),
-            from: self.phases.started(),
-            until: phases.last().map_or(self.end, |last| last.until),
+            from,
+            until,
+            length: until - from,
             fault: false,
         };
 
@@ -73,6 +76,8 @@ impl RunObserver {
             )
         });
 
+        let interrupted = run.phases.iter().filter(|phase| phase.is_interrupted());
+
         Figures {
             store: self.facts.store,
             selection: self.facts.selection.clone(),
@@ -89,6 +94,9 @@ impl RunObserver {
                 &exposed.whole,
             ),
             phases: phases.collect(),
+            interrupted_phases: interrupted
+                .map(|phase| (phase.name.clone(), phase.length.as_secs_f64()))
+                .collect(),
             faults: exposed.faults,
             over_time: over_time(whole, &served, &stale),
             freshness: self.freshness_figures(run),

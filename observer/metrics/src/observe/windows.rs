@@ -78,7 +78,7 @@ impl WindowObservers {
         };
         let mut distributions = Vec::new();
         for (index, observer) in self.observers.iter().enumerate() {
-            let window = observer.window.phase(run.end);
+            let window = observer.window.phase(run.end, run.faults);
             let run = RunContext {
                 phases: std::slice::from_ref(&window),
                 ..*run

@@ -1,14 +1,15 @@
 //! The rows of all phases with a fault, taken together.
 
 use crate::definition::{FAULTS, FigureDefinition, Quantity, Unit};
-use crate::measured::{PhaseFigures, SummaryRow};
+use crate::measured::{Figures, SummaryRow};
 use std::collections::BTreeMap;
 use tidemark_stats::interval::wilson;
 
 /// Combines the rows of all phases with a fault into rows for the pseudo-phase [`FAULTS`]. A percentile over several phases has no value,
 /// because it would need their histograms.
 #[must_use]
-pub fn during_faults(rows: &[SummaryRow], phases: &[PhaseFigures]) -> Vec<SummaryRow> {
+pub fn during_faults(rows: &[SummaryRow], figures: &Figures) -> Vec<SummaryRow> {
+    let phases = &figures.phases;
     if phases.iter().any(|phase| phase.name == FAULTS) {
         return Vec::new();
     }
@@ -18,7 +19,7 @@ pub fn during_faults(rows: &[SummaryRow], phases: &[PhaseFigures]) -> Vec<Summar
             let parts = by_metric.entry(&row.metric).or_default();
             parts.push(PhaseRow {
                 row,
-                length_s: phase.until_s - phase.from_s,
+                length_s: figures.length_s(phase),
             });
         }
     }
@@ -98,7 +99,7 @@ mod tests {
     fn phases_with_faults_are_added_up() {
         let mut figures = sample::figures();
         let found = |figures: &crate::measured::Figures, metric: &str| {
-            let rows = during_faults(&rows(figures), &figures.phases);
+            let rows = during_faults(&rows(figures), figures);
             rows.into_iter().find(|row| row.metric == metric).unwrap()
         };
         assert_eq!(found(&figures, "stale").value, Some(712.0 / 5_968.0));

@@ -147,24 +147,20 @@ impl OverTime {
     ) -> Vec<MeasuredSpan<'a>> {
         let mut spans = vec![MeasuredSpan {
             name: WHOLE,
-            length: run
-                .phases
-                .iter()
-                .map(|phase| phase.until - phase.from)
-                .sum(),
+            length: run.phases.iter().map(|phase| phase.length).sum(),
             counts: whole,
         }];
         for (index, phase) in run.phases.iter().enumerate() {
             spans.push(MeasuredSpan {
                 name: &phase.name,
-                length: phase.until - phase.from,
+                length: phase.length,
                 counts: self.phases.get(index).unwrap_or(empty),
             });
         }
         for WindowCounts { window, counts } in &self.windows {
             spans.push(MeasuredSpan {
                 name: &window.name,
-                length: window.phase(run.end).until - window.span.start,
+                length: window.phase(run.end, run.faults).length,
                 counts,
             });
         }
