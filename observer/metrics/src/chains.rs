@@ -140,7 +140,7 @@ impl DependencyTracker {
         key: Option<usize>,
         judge: &StalenessJudge,
     ) -> Option<CausalityResult> {
-        self.has_gap |= matches!(event, Event::Gap(_));
+        self.has_gap = judge.may_lack_deletes();
         let key = key?;
         if event.at() > self.now {
             self.now = event.at();

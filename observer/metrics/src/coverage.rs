@@ -14,6 +14,7 @@ mod read_evidence;
 pub(crate) mod run;
 mod scope;
 mod timeouts;
+pub(crate) mod unfinished;
 
 use crate::replica_contents::restarted;
 use std::collections::BTreeMap;
@@ -176,6 +177,10 @@ impl ChanceCounter {
             (
                 Chance::ReadAfterWrite,
                 (has_read || is_update) && follows_write,
+            ),
+            (
+                Chance::ReadOfCounter,
+                has_read && follows_write && operation.count.is_some(),
             ),
             (
                 Chance::ReturnedValue,
@@ -365,7 +370,8 @@ impl NodeTally {
             | Chance::ReadOfMultiKeyWrite
             | Chance::ReadOfDependentWrite
             | Chance::ReadOfKnownCause
-            | Chance::ReadAfterFailedWrite => &self.service[READS..=READS],
+            | Chance::ReadAfterFailedWrite
+            | Chance::ReadOfCounter => &self.service[READS..=READS],
             Chance::AcknowledgedWrite
             | Chance::AcknowledgedDelete
             | Chance::AcknowledgedMultiKeyWrite => &self.service[WRITES..=WRITES],

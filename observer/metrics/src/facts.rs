@@ -9,7 +9,7 @@ use crate::metric::sides::Side;
 use crate::oracle::Oracle;
 use crate::phases::Window;
 use std::time::Duration;
-use tidemark_core::event::DetailLevel;
+use tidemark_core::event::{DetailLevel, Operation, OperationKind};
 use tidemark_history::Correction;
 
 /// Facts about a run that its events do not contain.
@@ -45,6 +45,8 @@ pub struct RunFacts {
     pub load_start: Option<Duration>,
     /// When the load ends, if it can run out before the plan's duration, as a trace does. The measured time ends with it.
     pub load_end: Option<Duration>,
+    /// True if the workload reads its counters once more after `load_end`. Those *closing reads* are not load.
+    pub has_closing_reads: bool,
     /// True if each client waits for its answer before it sends the next request.
     pub is_closed_loop: bool,
     /// True if the workload has scans. The reads of one client that have the same intended start then belong to one scan.
@@ -67,6 +69,13 @@ impl RunFacts {
     #[must_use]
     pub fn has_causes(&self) -> bool {
         self.detail == DetailLevel::All && self.runs(&OptionalMetric::Causes)
+    }
+
+    /// True if this operation is a [closing read](Self::has_closing_reads).
+    pub(crate) fn is_closing_read(&self, operation: &Operation) -> bool {
+        self.has_closing_reads
+            && operation.kind == OperationKind::Get
+            && self.load_end.is_some_and(|end| end <= operation.intended)
     }
 
     /// True if the run computes this metric. False only if the plan has `figures = "reported"`, and asks for none of the metric's figures.

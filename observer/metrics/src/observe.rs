@@ -275,6 +275,7 @@ impl RunObserver {
         let mut place = None;
         let mut key = None;
         let mut whole = None;
+        let mut is_closing_read = false;
         match event {
             Event::Invoked(write) => key = self.judge.number(&write.key),
             Event::Returned(operation) => {
@@ -283,7 +284,8 @@ impl RunObserver {
                 self.operations += 1;
                 self.timed_by_nodes += u64::from(operation.is_timed_by_node());
                 self.off_replica_reads += u64::from(operation.status == Operation::NOT_A_REPLICA);
-                if operation.purpose.is_measured() {
+                is_closing_read = self.facts.is_closing_read(operation);
+                if operation.purpose.is_measured() && !is_closing_read {
                     place = self.phases.place(operation.invoked);
                     self.early += u64::from(place.is_none());
                 }
@@ -300,6 +302,7 @@ impl RunObserver {
             sites: &self.sites,
             memory: self.memory,
             place,
+            is_closing_read,
             key,
             message,
             verdict: verdict.as_ref(),
@@ -459,6 +462,7 @@ impl RunObserver {
             sites: &self.sites,
             memory: self.memory,
             place: None,
+            is_closing_read: false,
             key: None,
             message,
             verdict: None,

@@ -1,7 +1,10 @@
 //! What each replica holds of each key, according to its latest report. A restarted node holds nothing until it reports again.
 
+mod hints;
+
 use crate::judge::StalenessJudge;
 use bytes::Bytes;
+use hints::WaitingHints;
 use smallvec::SmallVec;
 use tidemark_core::event::{Event, MachineChange, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
@@ -19,6 +22,7 @@ pub(crate) struct ReplicaContents {
     /// What the node of the last `Stored` event held of its key before that event.
     before: SmallVec<[OperationId; 1]>,
     inventory: Option<FinalReads>,
+    hints: WaitingHints,
 }
 
 /// The outcome of reading every key from every node, which is done for stores whose nodes do not report what they hold.
@@ -50,6 +54,7 @@ pub(crate) struct ReplicaState {
 impl ReplicaContents {
     /// Updates what the nodes hold after this event. The caller must pass the event to `judge` first.
     pub(crate) fn observe(&mut self, event: &Event, judge: &StalenessJudge) {
+        self.hints.observe(event, judge);
         match event {
             Event::Placed { key, nodes } => {
                 self.key(key).replicas = SmallVec::from_slice(nodes);
@@ -156,6 +161,30 @@ impl ReplicaContents {
         let held = place.map_or(&[][..], |index| &self.keys[*index].held);
         let versions = held.iter().flat_map(|held| held.versions.iter());
         versions.copied().collect()
+    }
+
+    /// Like [`Self::versions`], but also with the writes that wait in hints. A write that none of these supersedes is lost.
+    pub(crate) fn surviving(&self, key: &Bytes) -> Vec<OperationId> {
+        let mut versions = self.versions(key);
+        versions.extend(self.hinted(key));
+        versions
+    }
+
+    /// The writes of a key that wait in hints.
+    pub(crate) fn hinted(&self, key: &Bytes) -> impl Iterator<Item = OperationId> {
+        self.hints.writes(key)
+    }
+
+    /// The number of acknowledged writes that only hints hold, of which it is unknown whether they have survived a restart.
+    pub(crate) fn writes_in_doubtful_hints(&self, judge: &StalenessJudge) -> u64 {
+        let in_doubt = |key| {
+            let mut certain = self.versions(key);
+            certain.extend(self.hints.certain_writes(key));
+            let [at_worst, at_best] =
+                [certain, self.surviving(key)].map(|held| judge.lost(key, &held).0.len());
+            at_worst.saturating_sub(at_best) as u64
+        };
+        self.hints.doubtful_keys().map(in_doubt).sum()
     }
 
     /// What each replica holds of a key.

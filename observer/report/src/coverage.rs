@@ -171,8 +171,9 @@ fn late_messages(figures: &Figures) -> Option<Overload> {
     })
 }
 
-const CHANCES_TO_MISS_A_WRITE: [Chance; 4] = [
+const CHANCES_TO_MISS_A_WRITE: [Chance; 5] = [
     Chance::ReadAfterWrite,
+    Chance::ReadOfCounter,
     Chance::ReadOfMultiKeyWrite,
     Chance::ReadOfDependentWrite,
     Chance::ReadOfKnownCause,

@@ -7,7 +7,8 @@
 //! 3. The observations that the figure lacks could not break the goal.
 //! 4. The runs had events that could have broken it, at every node and under every fault.
 //!
-//! Otherwise it is missed if the figure or the missing observations show that, and else not judged, with a remedy.
+//! Otherwise it is missed if the figure or the missing observations show that, and nothing that was still under way at the end could undo
+//! it. Else it is not judged, with a remedy.
 
 mod chances;
 mod missing;
@@ -61,10 +62,14 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
     } else {
         goal.judge(measured)
     };
+    let missing = MissingEvidence::of(figure, measured, coverage, data.runs);
     if by_interval == Verdict::Fails {
-        return Status::broken(measurement(measured));
+        return match missing.hope(goal) {
+            Some(reason) => Status::NotJudged(reason),
+            None => Status::broken(measurement(measured)),
+        };
     }
-    let missing = MissingEvidence::of(figure, measured, coverage, data.runs).beyond_limit_of(goal);
+    let missing = missing.beyond_limit_of(goal);
     if let Some(evidence) = missing.breach(goal) {
         return Status::broken(evidence);
     }

@@ -96,6 +96,36 @@ pub fn worst_case(
     })
 }
 
+/// The best value that a percentile can have if `missing` observations are added to the `observed` ones, and are smaller than all of them.
+/// Returns `None` if the percentile could be one of the missing observations.
+#[must_use]
+pub fn best_case(
+    figure: &FigureDefinition<'_>,
+    observed: u64,
+    missing: u64,
+    runs: &BTreeMap<u64, RunSummary>,
+) -> Option<Estimate> {
+    let percentile =
+        (figure.percentile()? * (observed + missing) as f64 - missing as f64) / observed as f64;
+    if observed == 0 || percentile <= 0.0 {
+        return None;
+    }
+    let has_histograms = PoolingMethod::of(figure, runs.values()) != PoolingMethod::Mean;
+    Some(match figure.at_percentile(percentile) {
+        Some(lowered) if has_histograms => estimate(&lowered, runs),
+        Some(_) | None => {
+            // Without histograms, the next lower percentile that runs report is a lower bound.
+            let mut statistics = STATISTICS.into_iter();
+            let next = statistics
+                .rfind(|reported| reported.percentile.is_some_and(|own| own <= percentile))?;
+            estimate(
+                &FigureDefinition::named(&figure.with_statistic(next)?)?,
+                runs,
+            )
+        }
+    })
+}
+
 /// The worst value that a percentile can have if some observations are missing. It assumes that those are larger than all observed ones.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]

@@ -50,11 +50,13 @@ pub enum Chance {
     ReadOfKnownCause,
     /// A successful read of a key after a write of that key had failed.
     ReadAfterFailedWrite,
+    /// A successful read of a counter that already had an acknowledged increment, also one after the load.
+    ReadOfCounter,
 }
 
 impl Chance {
     /// All kinds in the order of declaration, each with the plural noun by which reports count it.
-    pub const ALL: [(Self, &str); 18] = [
+    pub const ALL: [(Self, &str); 19] = [
         (Self::Event, "events"),
         (Self::Request, "requests"),
         (Self::AnsweredRead, "answered reads"),
@@ -88,6 +90,7 @@ impl Chance {
             Self::ReadAfterFailedWrite,
             "reads that followed a failed write",
         ),
+        (Self::ReadOfCounter, "reads of counters"),
     ];
 
     /// The plural noun with which reports count events of this kind, such as `reads`.
@@ -124,7 +127,8 @@ impl Chance {
             | Self::AcknowledgedDelete
             | Self::MultiKeyRequest
             | Self::AnsweredMultiKeyRead
-            | Self::AcknowledgedMultiKeyWrite => None,
+            | Self::AcknowledgedMultiKeyWrite
+            | Self::ReadOfCounter => None,
         }
     }
 
@@ -134,9 +138,10 @@ impl Chance {
             Self::ReadRequest | Self::WriteRequest | Self::MultiKeyRequest => Self::Request,
             Self::AnsweredMultiKeyRead => Self::AnsweredRead,
             Self::AcknowledgedDelete | Self::AcknowledgedMultiKeyWrite => Self::AcknowledgedWrite,
-            Self::ReadOfMultiKeyWrite | Self::ReadOfDependentWrite | Self::ReadOfKnownCause => {
-                Self::ReadAfterWrite
-            }
+            Self::ReadOfMultiKeyWrite
+            | Self::ReadOfDependentWrite
+            | Self::ReadOfKnownCause
+            | Self::ReadOfCounter => Self::ReadAfterWrite,
             Self::ReadAfterFailedWrite => Self::ReturnedValue,
             _ => Self::Event,
         }

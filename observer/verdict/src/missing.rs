@@ -24,6 +24,9 @@ pub struct MissingObservations {
     /// The site whose clients the missing observations belong to. `None` if they may belong to any site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
+    /// True if the observations were still under way when the run ended. A longer run might then also undo a miss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unfinished: bool,
     /// Why the observations are missing, and how the user can get them.
     pub reason: NotJudgedReason,
 }
@@ -54,6 +57,7 @@ impl MissingObservations {
             value: MissingValue::Unknown,
             phases: None,
             site: None,
+            is_unfinished: false,
             reason: NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy),
         }
     }
@@ -70,6 +74,15 @@ impl MissingObservations {
         Self {
             phases: Some(phases),
             ..self
+        }
+    }
+
+    /// Says that the observations were still under way when the run ended.
+    #[must_use]
+    pub fn unfinished(self) -> Self {
+        Self {
+            is_unfinished: true,
+            ..self.because(ReasonKind::NotSettled)
         }
     }
 
@@ -136,6 +149,24 @@ pub enum ObservationKind {
     /// The outcome and latency of an operation that was never sent, because its client in a closed loop was held up. The count covers all
     /// kinds of operations. A figure about one kind, such as reads, lacks only that kind's share of the count.
     UnsentRequest,
+    /// How an operation that was still open at the end of the run would have ended.
+    OpenOperation,
+    /// For how long a log was without a leader.
+    Failover,
+    /// For how long a node wrongly believed another to be down.
+    FalsePositive,
+    /// How long it took until any node detected a crash.
+    FirstCrashDetection,
+    /// How long it took until a probe of a crashed node failed.
+    FailedProbe,
+    /// How long a membership change took.
+    MembershipChange,
+    /// For how long reads of a key returned siblings.
+    SiblingLifetime,
+    /// Whether an update was lost, although the last read of its key does not show that.
+    LostUpdate,
+    /// Whether a read showed an effect before its cause.
+    CausalOrder,
 }
 
 /// What is known about the values of missing observations.

@@ -156,16 +156,17 @@ impl RunFolder {
         // Only the simulator ends the warm-up at exactly the planned time.
         let simulated_start =
             (record.backend == "sim").then(|| plan.warmup.scaled(plan.time_scale).0);
-        // The throughput of a closed loop must not be diluted by the time for final reads.
-        let closed_loop_end = plan
-            .client
-            .is_closed_loop()
+        let has_closing_reads = plan.end_of_arrivals() < plan.duration;
+        let arrivals_end = (has_closing_reads || plan.client.is_closed_loop())
             .then(|| plan.end_of_arrivals().scaled(plan.time_scale).0);
         let mut windows = plan.windows();
-        if let Some(trace_span) = &trace_span {
+        if let Some(load) = trace_span
+            .clone()
+            .or(arrivals_end.map(|end| Duration::ZERO..end))
+        {
             for window in &mut windows {
-                let start = window.span.start.max(trace_span.start);
-                window.span = start..window.span.end.min(trace_span.end).max(start);
+                let start = window.span.start.max(load.start);
+                window.span = start..window.span.end.min(load.end).max(start);
             }
         }
         Ok(RunFacts {
@@ -191,7 +192,8 @@ impl RunFolder {
                 .as_ref()
                 .map(|span| span.start)
                 .or(simulated_start),
-            load_end: trace_span.map(|span| span.end).or(closed_loop_end),
+            load_end: trace_span.map(|span| span.end).or(arrivals_end),
+            has_closing_reads,
             is_closed_loop: plan.client.is_closed_loop(),
             has_scans: has_scans(&plan.workload),
             collections: collections(plan),

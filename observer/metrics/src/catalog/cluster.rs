@@ -5,39 +5,48 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{
     Bytes, Count, Milliseconds, PerMinute, PerSecond, Ratio, Seconds, Share,
 };
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject, TimelineExtent};
+use crate::definition::{
+    Basis, Events, Exemption, FigureDefinition as Figure, Flaw, Subject, TimelineExtent,
+};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
     for traffic in TRAFFIC {
         catalog.add(traffic.per_phase());
     }
-    for figure in DETECTION.into_iter().chain(MEMBERS).chain(HISTORY) {
+    for figure in DETECTION {
+        catalog.add(figure.exempt(&[Exemption::NODE_REPORTS]));
+    }
+    for figure in MEMBERS.into_iter().chain(HISTORY) {
         catalog.add(figure);
     }
     for time in POOLED_TIMES {
-        catalog.add_histogram(time);
+        catalog.add_histogram(time.exempt(&[Exemption::NODE_REPORTS]));
     }
     for time in DETECTION_TIMES {
-        catalog.add_distribution(time);
+        catalog.add_distribution(time.exempt(&[Exemption::NODE_REPORTS]));
     }
     for leg in ["W", "A", "R", "S"] {
         let stem = format!("leg_{}", leg.to_lowercase()).leak();
         let label = format!("delay of leg {leg}").leak();
-        catalog.add_distribution(Figure::new(
-            stem,
-            label,
-            Subject::Cluster,
-            Milliseconds,
-            LowerIsBetter,
-            MESSAGES,
-        ));
+        catalog.add_distribution(
+            Figure::new(
+                stem,
+                label,
+                Subject::Cluster,
+                Milliseconds,
+                LowerIsBetter,
+                MESSAGES,
+            )
+            .exempt(&[Exemption::ALL_MESSAGES, Exemption::NODE_REPORTS]),
+        );
     }
 }
 
 #[rustfmt::skip]
 const TRAFFIC: [Figure<'static>; 5] = [
-    Figure::new("messages", "messages", Subject::Cluster, Count, LowerIsBetter, MESSAGES),
+    Figure::new("messages", "messages", Subject::Cluster, Count, LowerIsBetter, MESSAGES)
+        .exempt(&[Exemption::GROWS]),
     Figure::new("messages_per_second", "messages per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES)
         .over_time(TimelineExtent::Run),
     Figure::new("bytes_per_second", "bytes per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES)
@@ -53,30 +62,32 @@ const DETECTION: [Figure<'static>; 5] = [
         .means("how often a node declared another down although it was up"),
     Figure::new("false_suspicions_per_minute", "false suspicions per minute", Subject::Cluster, PerMinute, LowerIsBetter, NODE_REPORTS),
     Figure::new("false_probes_per_minute", "failed probes of nodes that are up, per minute", Subject::Cluster, PerMinute, LowerIsBetter, NODE_REPORTS),
-    Figure::new("time_to_failed_probe_whole_s", "time to the first failed probe, in whole seconds", Subject::Recovery, Seconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_failed_probe_whole_s", "time to the first failed probe, in whole seconds", Subject::Recovery, Seconds, LowerIsBetter, FAILED_PROBES),
 ];
 
 #[rustfmt::skip]
 const POOLED_TIMES: [Figure<'static>; 2] = [
     Figure::new("time_to_detect", "detection time", Subject::Recovery, Milliseconds, LowerIsBetter, DETECTIONS)
         .means("time from a node's crash until another node marks it down"),
-    Figure::new("false_positive", "false positive duration", Subject::Recovery, Milliseconds, SizeOf(FALSE_POSITIVE), NODE_REPORTS),
+    Figure::new("false_positive", "false positive duration", Subject::Recovery, Milliseconds, SizeOf(FALSE_POSITIVE), FALSE_POSITIVES),
 ];
 
 #[rustfmt::skip]
 const DETECTION_TIMES: [Figure<'static>; 3] = [
-    Figure::new("time_to_detect_first", "time until the first node detects a crash", Subject::Recovery, Milliseconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_detect_first", "time until the first node detects a crash", Subject::Recovery, Milliseconds, LowerIsBetter, FIRST_DETECTIONS),
     Figure::new("time_to_detect_all", "time until all nodes detect a crash", Subject::Recovery, Milliseconds, LowerIsBetter, DETECTIONS),
-    Figure::new("time_to_failed_probe", "time to the first failed probe", Subject::Recovery, Milliseconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_failed_probe", "time to the first failed probe", Subject::Recovery, Milliseconds, LowerIsBetter, FAILED_PROBES),
 ];
 
 #[rustfmt::skip]
 const MEMBERS: [Figure<'static>; 7] = [
     Figure::new("member_changes", "completed membership changes", Subject::Cluster, Count, Neutral, OWN_REPORTS),
-    Figure::new("member_change_s_max", "longest membership change", Subject::Recovery, Seconds, LowerIsBetter, OWN_REPORTS),
-    Figure::new("copies_moved", "copies moved, per copy stored", Subject::Cluster, Ratio, LowerIsBetter, STORED),
+    Figure::new("member_change_s_max", "longest membership change", Subject::Recovery, Seconds, LowerIsBetter, MEMBERSHIP_CHANGES),
+    Figure::new("copies_moved", "copies moved, per copy stored", Subject::Cluster, Ratio, LowerIsBetter, STORED)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
     Figure::new("copies_moved_ideal", "fewest copies to move, per copy stored", Subject::Cluster, Ratio, Neutral, STORED),
-    Figure::new("copies_moved_over_ideal", "copies moved, as a multiple of the fewest", Subject::Cluster, Ratio, LowerIsBetter, STORED),
+    Figure::new("copies_moved_over_ideal", "copies moved, as a multiple of the fewest", Subject::Cluster, Ratio, LowerIsBetter, STORED)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
     Figure::new("handed_over_keys", "keys handed over", Subject::Cluster, Count, Neutral, NODE_REPORTS),
     Figure::new("handed_over_bytes", "bytes handed over", Subject::Cluster, Bytes, Neutral, NODE_REPORTS),
 ];
@@ -111,6 +122,26 @@ const DETECTIONS: &Basis = &Basis {
     evidence: Chance::Event,
     events: Events::FAULTS,
     missing: &[ObservationKind::CrashDetection],
+};
+const FIRST_DETECTIONS: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[ObservationKind::FirstCrashDetection],
+};
+const FAILED_PROBES: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[ObservationKind::FailedProbe],
+};
+const FALSE_POSITIVES: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[ObservationKind::FalsePositive],
+};
+const MEMBERSHIP_CHANGES: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::MembershipChange],
 };
 /// The basis of figures computed from what replicas store, and from what their repairs do.
 pub(crate) const STORED: &Basis = &Basis {

@@ -1,6 +1,7 @@
 //! The figures that only runs with reads or writes of several keys have.
 
 use super::Catalog;
+use super::requests::UNKNOWN_OUTCOMES;
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter};
 use crate::definition::Quantity::{Milliseconds, Share};
 use crate::definition::{
@@ -95,7 +96,7 @@ const ANSWERED_READS: &Basis = &Basis {
 const OUTCOMES: &Basis = &Basis {
     evidence: Chance::MultiKeyRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
+    missing: UNKNOWN_OUTCOMES,
 };
 const READ_TIMES: &Basis = &Basis {
     evidence: Chance::AnsweredMultiKeyRead,

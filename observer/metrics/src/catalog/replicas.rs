@@ -5,7 +5,7 @@ use super::cluster::{MESSAGES, STORED};
 use crate::definition::Direction::{LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Bytes, Count, Level, Milliseconds, Seconds, Share};
 use crate::definition::{
-    Basis, EACH_REPLICA, Events, FigureDefinition as Figure, Flaw, Numbering, Subject,
+    Basis, EACH_REPLICA, Events, Exemption, FigureDefinition as Figure, Flaw, Numbering, Subject,
     TimelineExtent,
 };
 use tidemark_verdict::{Chance, ObservationKind};
@@ -44,33 +44,45 @@ pub(super) fn define(catalog: &mut Catalog) {
 #[rustfmt::skip]
 const CONVERGENCE: [Figure<'static>; 8] = [
     Figure::new("keys_diverged", "diverged keys", Subject::Replicas, Level, LowerIsBetter, CONTENTS)
+        .exempt(&[Exemption::NODE_REPORTS])
         .over_time(TimelineExtent::Run).per_phase(),
-    Figure::new("keys_diverged_at_heal", "keys whose replicas differ when the load ends", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
-    Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new("keys_diverged_at_heal", "keys whose replicas differ when the load ends", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
+        .exempt(&[Exemption::NODE_REPORTS]),
+    Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
+        .exempt(&[Exemption::STATE_AT_END]),
     Figure::new("converged_after_heal_s", "time to converge after the load", Subject::Replicas, Seconds, LowerIsBetter, AFTER_LOAD),
     Figure::new("converged_after_partition_s", "time to converge after the partition", Subject::Replicas, Seconds, LowerIsBetter, AFTER_PARTITION)
+        .exempt(&[Exemption::NODE_REPORTS])
         .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
-    Figure::new("content_divergence_open", "content divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
-    Figure::new("order_divergence_open", "order divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new("content_divergence_open", "content divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
+        .exempt(&[Exemption::STATE_AT_END]),
+    Figure::new("order_divergence_open", "order divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
+        .exempt(&[Exemption::STATE_AT_END]),
     Figure::new(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Subject::Replicas, Share, LowerIsBetter, REMOTE_ARRIVALS)
+        .exempt(&[Exemption::STATE_AT_END])
         .means("share of acknowledged writes that another site still lacks when the run ends, counted once for each other site"),
 ];
 
 #[rustfmt::skip]
 const REPAIR: [Figure<'static>; 12] = [
-    Figure::new("repairs_at_idle", "needless repair messages when idle", Subject::Replicas, Count, LowerIsBetter, MESSAGES),
+    Figure::new("repairs_at_idle", "needless repair messages when idle", Subject::Replicas, Count, LowerIsBetter, MESSAGES)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
     Figure::new("sweep_keys_compared", "keys compared by anti-entropy, whole run", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("sweep_keys_compared_after_heal", "keys compared by anti-entropy", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("hints_waiting", "waiting hints", Subject::Replicas, Level, Neutral, STORED)
         .over_time(TimelineExtent::Run).per_phase(),
     Figure::new("hints_kept", "hints kept", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("hints_delivered", "hints delivered", Subject::Replicas, Count, Neutral, STORED),
-    Figure::new("hints_dropped", "hints dropped", Subject::Replicas, Count, LowerIsBetter, STORED),
-    Figure::new("hints_expired", "hints expired", Subject::Replicas, Count, LowerIsBetter, STORED),
-    Figure::new("hints_outstanding", "hints left at the end", Subject::Replicas, Count, LowerIsBetter, STORED),
+    Figure::new("hints_dropped", "hints dropped", Subject::Replicas, Count, LowerIsBetter, STORED)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
+    Figure::new("hints_expired", "hints expired", Subject::Replicas, Count, LowerIsBetter, STORED)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
+    Figure::new("hints_outstanding", "hints left at the end", Subject::Replicas, Count, LowerIsBetter, STORED)
+        .exempt(&[Exemption::STATE_AT_END]),
     Figure::new("hints_merged", "hints merged into earlier ones", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("hints_passed_on", "hints passed on or readdressed", Subject::Replicas, Count, Neutral, STORED),
-    Figure::new("hints_lost", "hints lost with a node's storage", Subject::Replicas, Count, LowerIsBetter, STORED),
+    Figure::new("hints_lost", "hints lost with a node's storage", Subject::Replicas, Count, LowerIsBetter, STORED)
+        .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS]),
 ];
 
 /// For each repair mechanism: the stem of its figures' names, and its label.
@@ -88,10 +100,13 @@ const REMOTE_VISIBILITY: Figure<'static> = Figure::new(REMOTE_VISIBLE, "remote v
 #[rustfmt::skip]
 const TIMES: [Figure<'static>; 3] = [
     Figure::new("replication_lag_N", "lag of replica N", Subject::Replicas, Milliseconds, LowerIsBetter, LAGS)
+        .exempt(&[Exemption::NODE_REPORTS])
         .numbered_by(Numbering::Replica)
         .means("time from a write's completion until this many replicas hold it"),
-    Figure::new("content_divergence", "content divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_CONTENTS), CONTENT_DIVERGENCES),
-    Figure::new("order_divergence", "order divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_ORDERS), ORDER_DIVERGENCES),
+    Figure::new("content_divergence", "content divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_CONTENTS), CONTENT_DIVERGENCES)
+        .exempt(&[Exemption::CAN_BEGIN_LATER, Exemption::NODE_REPORTS]),
+    Figure::new("order_divergence", "order divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_ORDERS), ORDER_DIVERGENCES)
+        .exempt(&[Exemption::CAN_BEGIN_LATER, Exemption::NODE_REPORTS]),
 ];
 
 /// The name in `histograms.hlog` of the times until writes are visible in another site.

@@ -5,7 +5,7 @@ use crate::cause::{FailureCause, FailureReason};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
 use crate::definition::{
-    Basis, Events, FigureDefinition as Figure, Flaw, Numbering, OptionalMetric, Subject,
+    Basis, Events, Exemption, FigureDefinition as Figure, Flaw, Numbering, OptionalMetric, Subject,
     TimelineExtent,
 };
 use tidemark_core::event::DetailLevel;
@@ -26,24 +26,30 @@ pub(super) fn define(catalog: &mut Catalog) {
     }
     for cause in FailureCause::ALL {
         let label = format!("failures by cause: {}", cause.words()).leak();
-        catalog.add(Figure::new(
-            cause.figure().leak(),
+        catalog.add(
+            Figure::new(
+                cause.figure().leak(),
+                label,
+                Subject::Requests,
+                Count,
+                LowerIsBetter,
+                FAILURES,
+            )
+            .exempt(&[Exemption::NODE_REPORTS]),
+        );
+    }
+    let label = "failures whose cause is only likely";
+    catalog.add(
+        Figure::new(
+            FailureReason::LIKELY,
             label,
             Subject::Requests,
             Count,
             LowerIsBetter,
             FAILURES,
-        ));
-    }
-    let label = "failures whose cause is only likely";
-    catalog.add(Figure::new(
-        FailureReason::LIKELY,
-        label,
-        Subject::Requests,
-        Count,
-        LowerIsBetter,
-        FAILURES,
-    ));
+        )
+        .exempt(&[Exemption::NODE_REPORTS]),
+    );
 }
 
 #[rustfmt::skip]
@@ -82,15 +88,18 @@ const LATENCIES: [Figure<'static>; 9] = [
     Figure::new(READ_LATENCY, "read latency", Subject::Latency, Milliseconds, LowerIsBetter, READ_TIMES)
         .over_time(TimelineExtent::Load).per_site().means(OF_SUCCESSES),
     Figure::new("latency_get_failed", "failed read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
-    Figure::new("latency_get_unknown", "unknown read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
+    Figure::new("latency_get_unknown", "unknown read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES)
+        .exempt(&[Exemption::STATE_AT_END]),
     Figure::new(WRITE_LATENCY, "write latency", Subject::Latency, Milliseconds, LowerIsBetter, WRITE_TIMES)
         .over_time(TimelineExtent::Load).per_site().means(OF_SUCCESSES),
     Figure::new("latency_put_failed", "failed write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_put_unknown", "unknown write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_put_unknown", "unknown write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES)
+        .exempt(&[Exemption::STATE_AT_END]),
     Figure::new("latency_delete_ok", "delete latency", Subject::Latency, Milliseconds, LowerIsBetter, DELETE_TIMES)
         .over_time(TimelineExtent::Load).means(OF_SUCCESSES),
     Figure::new("latency_delete_failed", "failed delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_delete_unknown", "unknown delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_delete_unknown", "unknown delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES)
+        .exempt(&[Exemption::STATE_AT_END]),
 ];
 
 const OF_SUCCESSES: &str =
@@ -108,21 +117,27 @@ pub(crate) const LOAD: &Basis = &Basis {
     events: Events::OPERATIONS,
     missing: &[ObservationKind::Request],
 };
+/// The requests of which a run cannot say whether they would have succeeded.
+pub(super) const UNKNOWN_OUTCOMES: &[ObservationKind] = &[
+    ObservationKind::Request,
+    ObservationKind::UnsentRequest,
+    ObservationKind::OpenOperation,
+];
 /// What the figures about the success of requests are computed from, and which missing observations could change them.
 pub(crate) const OUTCOMES: &Basis = &Basis {
     evidence: Chance::Request,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
+    missing: UNKNOWN_OUTCOMES,
 };
 const READ_OUTCOMES: &Basis = &Basis {
     evidence: Chance::ReadRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
+    missing: UNKNOWN_OUTCOMES,
 };
 const WRITE_OUTCOMES: &Basis = &Basis {
     evidence: Chance::WriteRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
+    missing: UNKNOWN_OUTCOMES,
 };
 /// What the figures about the causes of failed requests are computed from. A run that records fewer events counts the same failures, but is
 /// less certain of their causes.
@@ -133,7 +148,7 @@ const FAILURES: &Basis = &Basis {
         exact: DetailLevel::All,
         metric: Some(OptionalMetric::Failures),
     },
-    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
+    missing: UNKNOWN_OUTCOMES,
 };
 const READ_TIMES: &Basis = &Basis {
     evidence: Chance::AnsweredRead,
@@ -167,10 +182,10 @@ const DELETE_TIMES: &Basis = &Basis {
 const FAILED_READ_TIMES: &Basis = &Basis {
     evidence: Chance::ReadRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::OpenOperation],
 };
 const FAILED_WRITE_TIMES: &Basis = &Basis {
     evidence: Chance::WriteRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::OpenOperation],
 };

@@ -4,7 +4,7 @@ use super::freshness::STALE_READ;
 use super::{Catalog, LOST_WRITES};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, Share};
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
+use crate::definition::{Basis, Events, Exemption, FigureDefinition as Figure, Flaw, Subject};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
@@ -19,16 +19,19 @@ pub(super) fn define(catalog: &mut Catalog) {
 #[rustfmt::skip]
 const ANOMALIES: [Figure<'static>; 5] = [
     Figure::new(LOST_WRITES, "lost acknowledged writes", Subject::LostWrites, Share, LowerIsBetter, SURVIVAL)
-        .means("writes that no node holds at the end, and that no later write replaced; an append replaces nothing"),
-    Figure::new("lost_with_storage", "writes lost with a node's storage", Subject::Anomaly, Share, LowerIsBetter, SURVIVAL),
-    Figure::new("lost_updates", "lost updates", Subject::Anomaly, Share, LowerIsBetter, LATER_READS),
+        .exempt(&[Exemption::CAN_BEGIN_LATER])
+        .means("writes that no node holds at the end, not even in a hint, and that no later write replaced; an append replaces nothing"),
+    Figure::new("lost_with_storage", "writes lost with a node's storage", Subject::Anomaly, Share, LowerIsBetter, SURVIVAL)
+        .exempt(&[Exemption::CAN_BEGIN_LATER, Exemption::NODE_REPORTS]),
+    Figure::new("lost_updates", "lost updates", Subject::Anomaly, Share, LowerIsBetter, UPDATES),
     Figure::new("writes_stale", "writes that a read missed", Subject::Anomaly, Count, LowerIsBetter, LATER_READS),
     Figure::new("writes_lost", "writes that the last reads missed", Subject::Anomaly, Count, LowerIsBetter, LAST_READS),
 ];
 
 #[rustfmt::skip]
 const OTHERS: [Figure<'static>; 3] = [
-    Figure::new("overwritten_unseen", "writes overwritten by clients that had not seen them", Subject::Writes, Share, LowerIsBetter, SURVIVAL),
+    Figure::new("overwritten_unseen", "writes overwritten by clients that had not seen them", Subject::Writes, Share, LowerIsBetter, SURVIVAL)
+        .exempt(&[Exemption::CAN_BEGIN_LATER, Exemption::NODE_REPORTS]),
     Figure::new("writes_stable", "writes that no read missed", Subject::Reads, Count, HigherIsBetter, LATER_READS),
     Figure::new("writes_never_read", "writes never read", Subject::Writes, Count, Neutral, ACKNOWLEDGEMENTS),
 ];
@@ -71,6 +74,11 @@ const LATER_READS: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::OPERATIONS_AND_ARRIVALS,
     missing: &[ObservationKind::ReadFreshness],
+};
+const UPDATES: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[ObservationKind::ReadFreshness, ObservationKind::LostUpdate],
 };
 /// The events and observations needed for figures about inconsistency windows: for how long reads kept missing a write.
 const WINDOWS: &Basis = &Basis {

@@ -3,9 +3,10 @@
 //! A client that waits for 2 s records one slow or failed request. In that time, it would normally have sent many, and they would have met
 //! the same stall. Those requests are missing from the figures of availability and latency.
 //!
-//! A store that is merely saturated also keeps its clients waiting, but all the time. So a wait counts as a *stall* only if it is far
-//! longer than the waits outside of faults, or if it is longer than nearly all of those and ends in a failure. Nor is a single
-//! slow answer a stall, if no fault is in force and the other clients go on as usual.
+//! A store that is merely saturated also keeps its clients waiting, but all the time. So each wait is compared with those outside of
+//! faults: a wait for a read with the usual reads, and one for a write with the usual writes. It counts as a *stall* if it is far longer.
+//! It also counts if it is only longer than nearly all of those, and either ends in a failure, or is one of many such waits during a fault.
+//! A single slow answer is no stall, if no fault is in force and the other clients go on as usual.
 //!
 //! The missing requests are estimated from the clients' *usual pace*: their pace outside of faults or, if there is no such time, under the
 //! fewest faults. A stall of less than 100 ms that ends in an answer counts only for latency, because it is assumed to cause no timeout.
@@ -14,11 +15,12 @@
 
 use super::scope::{RunParts, Scope};
 use crate::metric::RunContext;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::Operation;
+use tidemark_core::event::{Operation, OperationKind};
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
+use tidemark_stats::rate::DistributionSummary;
 use tidemark_stats::spread::{Distribution, MS};
 use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
 
@@ -43,6 +45,7 @@ pub(super) struct BlockedClients {
 struct Wait {
     from: Duration,
     until: Duration,
+    has_write: bool,
     has_failed: bool,
     /// The progress of all clients together at the end of this client's previous wait: the time, and the number of completed operations.
     /// `after` has the same for the end of this wait.
@@ -60,24 +63,31 @@ struct Progress {
 /// How quickly clients get through their requests.
 #[derive(Clone, Default)]
 struct Pace {
-    waits: Distribution,
-    /// The total time that the requests in `waits` took up, each counted from its start to the start of the same client's next request.
+    /// The waits for requests that only read.
+    reads: Distribution,
+    /// The other waits.
+    writes: Distribution,
+    /// The total time that all these requests took up, each counted from its start to the start of the same client's next request.
     cycles: Duration,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct WaitGroup {
     scope: Scope,
+    has_write: bool,
+    meets_fault: bool,
     has_failed: bool,
     /// The length of the waits on a logarithmic scale. Waits with the same magnitude differ in length by at most a quarter.
     magnitude: u16,
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 struct WaitingTime {
+    waits: u64,
     /// The total time that clients spent in this group of similar waits. If a wait spans several phases, only its part in this group's
     /// period counts.
     total: Duration,
+    shortest_wait: Duration,
     longest_wait: Duration,
 }
 
@@ -93,6 +103,7 @@ impl BlockedClients {
         let new = Wait {
             from: request.intended,
             until: request.returned,
+            has_write: request.kind != OperationKind::Get,
             has_failed: !request.is_served(),
             before: Progress::default(),
             after: now,
@@ -101,6 +112,7 @@ impl BlockedClients {
         if latest.from == new.from {
             latest.until = new.until;
             latest.after = now;
+            latest.has_write |= new.has_write;
             latest.has_failed |= new.has_failed;
             return;
         }
@@ -124,7 +136,7 @@ impl BlockedClients {
     /// even then, because a plan can have a fault that lasts for the whole load.
     fn usual_pace(&self) -> Option<&Pace> {
         let mut paces = self.paces.values();
-        let calmest = paces.find(|pace| pace.waits.count() >= FEWEST_WAITS);
+        let calmest = paces.find(|pace| pace.waits() >= FEWEST_WAITS);
         calmest.or(self.paces.values().next())
     }
 
@@ -139,17 +151,28 @@ impl BlockedClients {
         for (client, wait) in &self.latest {
             ended.count(*client, *wait, parts);
         }
-        let Some(pace) = self.usual_pace() else {
+        // Operations that take no time have no pace. The simulator reports such a loop itself.
+        let Some(pace) = self.usual_pace().filter(|pace| !pace.cycles.is_zero()) else {
             return Vec::new();
         };
-        let usual = pace.waits.spread(MS).expect("a pace has at least one wait");
         let operations_per_wait = ended.operations as f64 / ended.waits as f64;
-        let operations_per_s = operations_per_wait * usual.count as f64 / pace.cycles.as_secs_f64();
+        let operations_per_s =
+            operations_per_wait * pace.waits() as f64 / pace.cycles.as_secs_f64();
+        let usual_waits = pace.usual_waits();
+        let held_up = ended.scopes_held_up_by_faults(&usual_waits);
 
         let mut all = Vec::new();
         for (group, time) in &ended.groups {
+            let usual = usual_waits.of(group);
             let wait_ms = time.longest_wait.as_secs_f64() * 1e3;
-            let factor = if group.has_failed { 1.0 } else { STALL_FACTOR };
+            let is_held_up = group.meets_fault
+                && held_up.contains(&group.scope)
+                && usual_waits.is_exceeded(group, time);
+            let factor = if group.has_failed || is_held_up {
+                1.0
+            } else {
+                STALL_FACTOR
+            };
             if wait_ms <= factor * usual.p99 {
                 continue;
             }
@@ -172,10 +195,24 @@ impl BlockedClients {
         all
     }
 
+    /// The parts of the run in which unusually many of the waits that met a fault were longer than the usual p99.
+    fn scopes_held_up_by_faults(&self, usual: &UsualWaits) -> BTreeSet<&Scope> {
+        // Each long wait counts for, and each other wait against, with weights that balance at the limit.
+        let mut balances = BTreeMap::<&Scope, f64>::new();
+        for (group, time) in self.groups.iter().filter(|(group, _)| group.meets_fault) {
+            let is_long = f64::from(usual.is_exceeded(group, time));
+            *balances.entry(&group.scope).or_default() +=
+                time.waits as f64 * (is_long - MANY_LONG_WAITS);
+        }
+        balances.retain(|_, balance| *balance > 0.0);
+        balances.into_keys().collect()
+    }
+
     /// Adds a client's finished wait to `groups`. The wait is split wherever a phase or a named time window begins or ends.
     fn count(&mut self, client: NodeId, wait: Wait, parts: RunParts<'_>) {
         self.waits += 1;
-        if !wait.has_failed && wait.faults(parts) == 0 && wait.let_others_go_on() {
+        let meets_fault = wait.faults(parts) > 0;
+        if !wait.has_failed && !meets_fault && wait.let_others_go_on() {
             return;
         }
         let length = wait.until.saturating_sub(wait.from);
@@ -190,10 +227,19 @@ impl BlockedClients {
                 .map_or(wait.until, |boundary| boundary.min(wait.until));
             let group = WaitGroup {
                 scope,
+                has_write: wait.has_write,
+                meets_fault,
                 has_failed: wait.has_failed,
                 magnitude: crate::timeline::bucket(nanoseconds(length)) / BUCKETS_PER_MAGNITUDE,
             };
-            let time = self.groups.entry(group).or_default();
+            let time = self.groups.entry(group).or_insert(WaitingTime {
+                waits: 0,
+                total: Duration::ZERO,
+                shortest_wait: length,
+                longest_wait: length,
+            });
+            time.waits += 1;
+            time.shortest_wait = time.shortest_wait.min(length);
             time.total += until - from;
             time.longest_wait = time.longest_wait.max(length);
             from = until;
@@ -223,14 +269,60 @@ impl Wait {
 impl Pace {
     /// Counts one wait of a client for an answer. `next` is the time at which that client began its next request.
     fn add(&mut self, wait: Wait, next: Duration) {
-        self.waits.add_time(wait.until.saturating_sub(wait.from));
+        let waits = if wait.has_write {
+            &mut self.writes
+        } else {
+            &mut self.reads
+        };
+        waits.add_time(wait.until.saturating_sub(wait.from));
         self.cycles += next.saturating_sub(wait.from);
+    }
+
+    fn waits(&self) -> u64 {
+        self.reads.count() + self.writes.count()
+    }
+
+    fn usual_waits(&self) -> UsualWaits {
+        let all = Distribution::merged([&self.reads, &self.writes]);
+        // The p99 of a few waits would be too low.
+        let [reads, writes] = [&self.reads, &self.writes].map(|own| {
+            let waits = if own.count() < FEWEST_WAITS {
+                &all
+            } else {
+                own
+            };
+            waits.spread(MS).expect("a pace has at least one wait")
+        });
+        UsualWaits { reads, writes }
+    }
+}
+
+/// How many milliseconds clients wait while all is well.
+struct UsualWaits {
+    reads: DistributionSummary,
+    writes: DistributionSummary,
+}
+
+impl UsualWaits {
+    fn of(&self, group: &WaitGroup) -> &DistributionSummary {
+        if group.has_write {
+            &self.writes
+        } else {
+            &self.reads
+        }
+    }
+
+    /// True if every wait of the group was longer than the p99 of its kind.
+    fn is_exceeded(&self, group: &WaitGroup, time: &WaitingTime) -> bool {
+        time.shortest_wait.as_secs_f64() * 1e3 > self.of(group).p99
     }
 }
 
 /// A wait that ends in success counts as a stall if it lasts more than this many times the p99 of the usual waits. If waits are
 /// exponentially distributed, one in a million is that long.
 const STALL_FACTOR: f64 = 3.0;
+/// A fault holds clients up if more than this share of the waits during it exceed the usual p99, which only 1% would otherwise do.
+const MANY_LONG_WAITS: f64 = 0.1;
 /// The minimum number of waits from which the clients' usual pace is estimated.
 const FEWEST_WAITS: u64 = 30;
 /// Waits are grouped by length, and one group spans this many buckets of the timeline's histograms. That gives four groups for each

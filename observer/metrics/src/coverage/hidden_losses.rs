@@ -128,6 +128,7 @@ impl HiddenLosses {
 
         let mut held_before = seen.holdings.before().to_vec();
         held_before.extend(seen.holdings.versions_elsewhere(stored.node));
+        held_before.extend(seen.holdings.hinted(&stored.key));
         let (unheld, _) = seen.judge.lost(&stored.key, &held_before);
         for lost in unheld {
             // A delete may leave no version behind.
@@ -143,7 +144,7 @@ impl HiddenLosses {
     fn on_stale_read(&mut self, seen: &ObservedEvent<'_>, read: &Operation) {
         let (unheld, _) = seen
             .judge
-            .lost(&read.key, &seen.holdings.versions(&read.key));
+            .lost(&read.key, &seen.holdings.surviving(&read.key));
         if unheld.is_empty() {
             return;
         }
@@ -183,7 +184,7 @@ struct FinalOutcome {
 
 impl FinalOutcome {
     fn of(key: &Bytes, run: &RunContext<'_>) -> Self {
-        let held = run.holdings.versions(key);
+        let held = run.holdings.surviving(key);
         let (lost, _) = run.lost_writes(key);
         let lost = lost.iter().map(|lost| lost.write).collect();
         Self { held, lost }

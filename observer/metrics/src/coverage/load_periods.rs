@@ -38,6 +38,8 @@ enum RequestClass {
     MultiKey,
     MultiKeyReads,
     MultiKeyWrites,
+    /// Any request, and also the reads that check the counters after the load.
+    AnyOrClosing,
 }
 
 impl LoadPeriods {
@@ -61,6 +63,14 @@ impl LoadPeriods {
                 insert(&mut self.periods[class as usize], request.invoked..end);
             }
         }
+    }
+
+    /// Adds a read that checks a counter after the load.
+    pub(super) fn add_closing_read(&mut self, read: &Operation) {
+        insert(
+            &mut self.periods[RequestClass::AnyOrClosing as usize],
+            read.invoked..read.invoked,
+        );
     }
 
     /// True if a fault does not count as tested, because too few requests overlapped it. `kind` is the kind of event that a figure needs,
@@ -140,7 +150,7 @@ impl LoadPeriods {
 }
 
 impl RequestClass {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Any,
         Self::Reads,
         Self::Writes,
@@ -148,6 +158,7 @@ impl RequestClass {
         Self::MultiKey,
         Self::MultiKeyReads,
         Self::MultiKeyWrites,
+        Self::AnyOrClosing,
     ];
 
     /// Returns which requests must overlap a fault for it to count as tested. `kind` is the kind of event that a figure needs. `None` if no
@@ -166,6 +177,7 @@ impl RequestClass {
             | Chance::ReadOfDependentWrite => Self::MultiKey,
             Chance::ReadRequest | Chance::AnsweredRead => Self::Reads,
             Chance::WriteRequest | Chance::AcknowledgedWrite => Self::Writes,
+            Chance::ReadOfCounter => Self::AnyOrClosing,
             Chance::AcknowledgedDelete => Self::Deletes,
             Chance::AnsweredMultiKeyRead => Self::MultiKeyReads,
             Chance::AcknowledgedMultiKeyWrite => Self::MultiKeyWrites,
@@ -177,7 +189,7 @@ impl RequestClass {
         let is_read = request.kind == OperationKind::Get;
         let has_several_keys = request.part_of.is_some();
         match self {
-            Self::Any => true,
+            Self::Any | Self::AnyOrClosing => true,
             Self::Reads => is_read,
             Self::Writes => !is_read,
             Self::Deletes => request.kind == OperationKind::Delete,
@@ -197,6 +209,7 @@ fn is_about_returned_values(kind: Chance) -> bool {
             | Chance::ReadOfDependentWrite
             | Chance::ReadOfKnownCause
             | Chance::ReadAfterFailedWrite
+            | Chance::ReadOfCounter
     )
 }
 

@@ -7,6 +7,7 @@ use super::hidden_losses::HiddenLosses;
 use super::load_periods::LoadPeriods;
 use super::scope::{RunParts, Scope};
 use super::timeouts::Timeouts;
+use super::unfinished::RAISE_SETTLE;
 use crate::collections::{Collection, appends, collection_of};
 use crate::facts::RunFacts;
 use crate::judge::ConflictModel;
@@ -102,7 +103,7 @@ impl Metric for RunCoverage {
         let contents_are_unknown =
             run.holdings.inventory().is_none() && run.lacks_holdings().is_some();
         let is_stored =
-            |key: usize| contents_are_unknown || !run.holdings.versions(keys[key]).is_empty();
+            |key: usize| contents_are_unknown || !run.holdings.surviving(keys[key]).is_empty();
         let mut coverage = self.counter.coverage(is_stored);
         coverage.other_phases = other_phases(run);
         self.mark_barely_met_faults(&mut coverage, run);
@@ -165,7 +166,9 @@ impl RunCoverage {
     }
 
     fn on_return(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
-        if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
+        if seen.is_closing_read {
+            self.load.add_closing_read(operation);
+        } else if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
             self.note_service(operation);
         }
         if operation.purpose == Purpose::Preload {
@@ -302,8 +305,9 @@ impl RunCoverage {
             return;
         }
         self.failures += 1;
-        self.cut_off_operations += u64::from(operation.status_code() == OperationStatus::Cancelled);
-        if at > client.last_success {
+        if operation.status_code() == OperationStatus::Cancelled {
+            self.cut_off_operations += 1;
+        } else if at > client.last_success {
             let outage = client.outage.get_or_insert(OpenOutage {
                 first_failure: at,
                 last_failure: at,
@@ -382,6 +386,19 @@ impl RunCoverage {
                 "some keys could not be checked, because the history does not show which writes their values replaced".to_owned(),
                 "let only recorded clients write, and keep the values as they were written",
             ));
+        }
+        let hinted = run.holdings.writes_in_doubtful_hints(run.judge);
+        if hinted > 0 {
+            let cause = "only hints held some writes, and a restart may have taken those hints";
+            all.push(
+                MissingObservations::new(
+                    ObservationKind::WriteSurvival,
+                    hinted,
+                    cause,
+                    RAISE_SETTLE,
+                )
+                .because(ReasonKind::NotSettled),
+            );
         }
         if let Some(node) = self.emptied_node.filter(|_| run.has_hidden_keys) {
             all.push(unchecked(

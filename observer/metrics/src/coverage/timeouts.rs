@@ -7,7 +7,7 @@ use crate::cause::is_timeout;
 use crate::metric::RunContext;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Operation, OperationKind, OperationStatus};
+use tidemark_core::event::{Operation, OperationKind, OperationStatus, Purpose};
 use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
 
 /// Counts the operations of the load that timed out. They are grouped so that the operations of a group are missing from the same
@@ -21,6 +21,8 @@ pub(super) struct Timeouts {
 struct TimeoutGroup {
     kind: OperationKind,
     is_multi_key: bool,
+    /// True for reads that were to be followed by a write. That write was never sent, so its latency is missing too.
+    precedes_write: bool,
     /// True if the operations were still waiting for an answer when the run ended, and false if they reached their own timeout.
     is_cut_off: bool,
     scope: Scope,
@@ -47,6 +49,7 @@ impl Timeouts {
         let group = TimeoutGroup {
             kind: operation.kind,
             is_multi_key: operation.part_of.is_some(),
+            precedes_write: operation.purpose == Purpose::ReadFirst,
             is_cut_off: operation.status_code() == OperationStatus::Cancelled,
             scope,
             magnitude: wait.as_millis().checked_ilog2(),
@@ -84,10 +87,40 @@ impl Timeouts {
             } else {
                 ("timed out", LONGER_TIMEOUT)
             };
-            let cause = format!("the figure leaves out the {nouns} that {fate}");
-            let missing = MissingObservations::new(kind, count.operations, cause, remedy)
-                .with_value(MissingValue::AtLeast(count.shortest_wait));
-            all.push(group.scope.limit(missing, parts, run));
+            let wait = MissingValue::AtLeast(count.shortest_wait);
+            let mut add = |kind, operations: String, value| {
+                let cause = format!("{operations} {fate}");
+                let mut missing = MissingObservations::new(kind, count.operations, cause, remedy)
+                    .with_value(value);
+                if group.is_cut_off {
+                    missing = missing.unfinished();
+                }
+                all.push(group.scope.limit(missing, parts, run));
+            };
+            add(
+                kind,
+                format!("the figure leaves out the {nouns} that"),
+                wait,
+            );
+            if group.precedes_write {
+                let kind = if group.is_multi_key {
+                    ObservationKind::MultiKeyWriteLatency
+                } else {
+                    ObservationKind::WriteLatency
+                };
+                add(
+                    kind,
+                    "the figure leaves out the writes whose first reads".to_owned(),
+                    wait,
+                );
+            }
+            if group.is_cut_off {
+                add(
+                    ObservationKind::OpenOperation,
+                    "some operations".to_owned(),
+                    MissingValue::Unknown,
+                );
+            }
         }
         all
     }

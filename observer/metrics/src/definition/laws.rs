@@ -31,4 +31,16 @@ impl Exemption {
         laws: &[Law::SettlingKeepsPass, Law::SettlingKeepsMiss],
         reason: "the figure describes the state at the end of the run",
     };
+    pub(crate) const ALL_MESSAGES: Self = Self {
+        laws: &[Law::SettlingKeepsPass, Law::SettlingKeepsMiss],
+        reason: "the figure covers every message that arrives before the run ends, also those after the load",
+    };
+    pub(crate) const CAN_BEGIN_LATER: Self = Self {
+        laws: &[Law::SettlingKeepsPass],
+        reason: "a late message, a repair or the expiry of a hint can cause a new case after the load",
+    };
+    pub(crate) const NODE_REPORTS: Self = Self {
+        laws: &[Law::KillKeepsMiss],
+        reason: "only the nodes see what the figure counts, and it is unknown whether any of it happened in the last tenth of a second of a killed node",
+    };
 }

@@ -37,6 +37,11 @@ impl StalenessJudge {
         }
     }
 
+    /// True if a gap so far may hide a delete. The last events of a killed node hide none of the clients' operations.
+    pub(crate) fn may_lack_deletes(&self) -> bool {
+        self.has_gap
+    }
+
     /// Allows for deletes that are missing from the history. From now on, any write of any key that has begun so far counts as possibly
     /// deleted.
     fn allow_for_unrecorded_deletes(&mut self) {

@@ -6,8 +6,9 @@
 //! replicas was never visible. Reads that start more than 30 s of the plan's time after the write are not paired with it, nor
 //! are reads of a deleted key whose tombstone has been collected.
 //!
-//! A gap in a node's events, such as its last moments before it was killed, may hide an arrival. A pair is left out if its result depends
-//! on such an arrival. There is no estimate if that concerns many pairs, because the others would not stand for the whole run.
+//! A gap in a node's events, such as its last moments before it was killed, may hide an arrival. A pair whose result depends on such an
+//! arrival is a missing observation. There is no estimate if that concerns many pairs, because the others would not stand for the whole
+//! run. A read that comes after the gap and misses the write leaves no doubt: the replica did not have it.
 //!
 //! Reference: P. Bailis et al., “Probabilistically bounded staleness”, VLDB 2012 (the WARS model).
 
@@ -17,7 +18,7 @@ use crate::judge::Verdict;
 use crate::measured::{Arrivals as Figures, MaybeMeasured};
 use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, EventGap, Operation};
 use tidemark_core::id::{Actor, NodeId, OperationId};
@@ -31,6 +32,7 @@ use tidemark_stats::spread;
 use tidemark_stats::spread::{Distribution, MS, quantile, spread};
 use tidemark_stats::systematic_sample::SystematicSample;
 use tidemark_stats::words::level;
+use tidemark_verdict::{MissingObservations, ObservationKind, ReasonKind};
 
 /// Pairs each write with the first read after it, and computes t* from when the two reached the replicas. t* is how long after the
 /// write the read would have had to start to be fresh.
@@ -48,7 +50,9 @@ pub(crate) struct Arrivals {
     closed: SystematicSample<TStar>,
     /// How many pairs of a write and its first read were left out, because it is unknown when the read reached the replicas.
     unmatched: u64,
-    /// How many pairs were left out, because a gap in the history may hide the write's arrival.
+    /// For the recent reads among `unmatched`: when each returned, and the nodes that answered it. A gap may turn out to be the reason.
+    recent_unmatched: VecDeque<(Duration, SmallVec<[NodeId; 3]>)>,
+    /// How many pairs were left out, because a gap in the history may hide the arrival of the write or of the read.
     in_gaps: u64,
     /// When the latest gap in each node's events ended.
     gap_ends: BTreeMap<NodeId, Duration>,
@@ -234,6 +238,16 @@ impl Metric for Arrivals {
         let t_visibility = PROBABILITIES.map(|p| t_visibility(&sorted_ns, p, effective));
         (MaybeMeasured::Known(figures), t_visibility)
     }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let cause = "a gap in the history, as from a killed node, hides when some writes arrived";
+        let remedy = "set the goal on `stale` or `fresh after`, or use --backend sim";
+        let missing =
+            MissingObservations::new(ObservationKind::Arrival, self.in_gaps, cause, remedy);
+        // With too many gaps, the figures come from the reads alone.
+        let is_lacking = self.in_gaps > 0 && !self.has_too_many_gaps();
+        Vec::from_iter(is_lacking.then(|| missing.because(ReasonKind::MissingEvents)))
+    }
 }
 
 impl Arrivals {
@@ -304,6 +318,13 @@ impl Arrivals {
             pair.returned >= gap.from && pair.awaited.iter().any(|(awaited, _)| *awaited == node)
         });
         self.in_gaps += in_doubt.count() as u64;
+
+        let recent = self.recent_unmatched.len();
+        self.recent_unmatched
+            .retain(|(returned, answered)| *returned < gap.from || !answered.contains(&node));
+        let explained = (recent - self.recent_unmatched.len()) as u64;
+        self.unmatched -= explained;
+        self.in_gaps += explained;
     }
 
     /// True if one of the replicas that the pair waits for has had a gap in its events since `write_start`.
@@ -345,6 +366,12 @@ impl Arrivals {
         let awaited: Option<ArrivalTimes> = read.answered.iter().map(delay_to).collect();
         let Some(awaited) = awaited.filter(|awaited| !awaited.is_empty()) else {
             self.unmatched += 1;
+            let recent = &mut self.recent_unmatched;
+            while recent
+                .pop_front_if(|(returned, _)| *returned + LONGEST_GAP < read.returned)
+                .is_some()
+            {}
+            recent.push_back((read.returned, read.answered.iter().copied().collect()));
             return;
         };
         let mut pair = WriteReadPair {
@@ -358,9 +385,15 @@ impl Arrivals {
             pair.arrive(*node, at.time());
         }
         let write_start = seen.judge.start_of_write(write).unwrap_or(complete);
+        let is_missed = || {
+            seen.judge
+                .missed()
+                .iter()
+                .any(|(missed, _)| *missed == write)
+        };
         if pair.is_closed() {
             self.closed.add(pair.t_star());
-        } else if self.may_miss_arrival(&pair, write_start) {
+        } else if self.may_miss_arrival(&pair, write_start) && !is_missed() {
             self.in_gaps += 1;
         } else {
             self.open.insert(write, pair);
@@ -436,6 +469,8 @@ impl WriteReadPair {
 
 /// The largest share of pairs that gaps in the history may affect. Leaving them out can change a share of fresh reads by at most this much.
 const MAX_SHARE_IN_GAPS: f64 = 0.05;
+/// For how long a read is remembered in case a gap covers it. A node reports its events ten times a second.
+const LONGEST_GAP: Duration = Duration::from_secs(2);
 /// Stands for an infinite wait until a read is fresh. It is used if the write reached none of the replicas that answered the read.
 const NEVER: u64 = u64::MAX;
 /// The quantiles of t* (the time until a read sees a write) are reported in this many equal steps: at 0, 1/1000, …, 1.

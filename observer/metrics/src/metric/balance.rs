@@ -5,7 +5,7 @@
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::STORED;
 use crate::definition::{
-    Basis, Direction, Events, FigureDefinition, Quantity, Subject, TimelineExtent,
+    Basis, Direction, Events, Exemption, FigureDefinition, Quantity, Subject, TimelineExtent,
 };
 use crate::measured::Value;
 use crate::timeline::LOAD_BALANCE;
@@ -19,6 +19,7 @@ use tidemark_verdict::Chance;
 pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new(LOAD_BALANCE, "load balance", Subject::Requests, Quantity::Balance, Direction::HigherIsBetter, BASIS)
+        .exempt(&[Exemption::NODE_REPORTS])
         .over_time(TimelineExtent::Load).means(
         "the operations that an average node handled as coordinator or replica, divided by those of the busiest node; 1 is even",
     )],
@@ -30,6 +31,7 @@ pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
 pub(super) const OF_KEYS: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new("key_balance", "key balance", Subject::Replicas, Quantity::Balance, Direction::HigherIsBetter, STORED)
+        .exempt(&[Exemption::STATE_AT_END])
         .means("the keys that an average node holds at the end, divided by those of the fullest node; 1 is even")],
     wants: &[],
     start: || Box::new(KeyBalance),

@@ -5,6 +5,7 @@
 //! may have taken the rest.
 
 use super::{Metric, ObservedEvent, RunContext};
+use crate::coverage::unfinished::unfinished;
 use crate::measured::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
 use crate::replica_contents::{ReplicaContents, restarted};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use tidemark_core::event::{Event, FaultSpan, FaultType, Milestone, StoreEvent};
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastSet;
+use tidemark_verdict::{MissingObservations, ObservationKind};
 
 /// Tracks which keys have differing replicas, and when the last of them became equal.
 #[derive(Default)]
@@ -116,6 +118,41 @@ impl Metric for Convergence {
             after_heal_s: (self.diverged.is_empty())
                 .then(|| self.equal_since.saturating_sub(healed).as_secs_f64()),
         })
+    }
+
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        // The final reads of another store take a while, so it is unknown until when its replicas differed.
+        let Some((healed, _)) = settled(run)
+            .ok()
+            .filter(|_| run.holdings.inventory().is_none())
+        else {
+            return Vec::new();
+        };
+        let open_aftermath = self
+            .aftermath
+            .as_ref()
+            .filter(|aftermath| !aftermath.keys.is_empty());
+        let cause = "the replicas of a run still differed at its end";
+        let remedy = "add the background repair `anti-entropy`, or raise `settle`";
+        let starts = [
+            (
+                ObservationKind::ConvergenceAfterLoad,
+                (!self.diverged.is_empty()).then_some(healed),
+            ),
+            (
+                ObservationKind::ConvergenceAfterPartition,
+                open_aftermath.map(|aftermath| aftermath.ended),
+            ),
+        ];
+        let entries = starts.map(|(kind, start)| {
+            unfinished(
+                kind,
+                start.map(|start| run.end.saturating_sub(start)),
+                cause,
+                remedy,
+            )
+        });
+        entries.concat()
     }
 }
 

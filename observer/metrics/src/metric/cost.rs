@@ -12,7 +12,7 @@
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::MESSAGES_OF_REQUESTS;
 use crate::definition::Direction::LowerIsBetter;
-use crate::definition::{FigureDefinition, Quantity, Subject};
+use crate::definition::{Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::{DetailLevel, Direction, Event, MessageRecord};
 use tidemark_core::id::{NodeId, Role};
@@ -26,17 +26,21 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[
         FigureDefinition::new("messages_per_operation", "messages per operation", Subject::Cost, Quantity::Ratio, LowerIsBetter, MESSAGES_OF_REQUESTS)
+        .exempt(&[Exemption::GROWS])
         .means(
             "all messages of nodes and clients, background work included, divided by the number of operations",
         ),
-        FigureDefinition::new("bytes_per_operation", "bytes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).means(
+        FigureDefinition::new("bytes_per_operation", "bytes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS)
+        .exempt(&[Exemption::GROWS]).means(
             "the payload bytes of all messages of nodes and clients, background work and lost messages included, divided by the number of operations",
         ),
         FigureDefinition::new("bytes_between_sites_per_operation", "bytes between sites per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS)
+        .exempt(&[Exemption::GROWS])
         .means(
             "the part of the bytes per operation that nodes and gateways send to nodes and gateways in other sites; no value with fewer than two sites",
         ),
-        FigureDefinition::new(BETWEEN_NODES, "bytes between nodes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).means(
+        FigureDefinition::new(BETWEEN_NODES, "bytes between nodes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS)
+        .exempt(&[Exemption::GROWS]).means(
             "the part of the bytes per operation that nodes and gateways send to each other, without the requests and replies of clients",
         ),
     ],

@@ -4,6 +4,7 @@
 //! even while it is cut off or paused, and a node that believes it to be down is wrong.
 
 use super::{Metric, ObservedEvent, RunContext};
+use crate::coverage::unfinished::{RAISE_SETTLE, unfinished};
 use crate::measured::{Detection as Figures, MaybeMeasured};
 use crate::tally::deflated;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use tidemark_core::event::{DetailLevel, Event, MachineChange};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::{MissingObservations, ObservationKind};
 
 /// Compares the beliefs of the failure detectors with the real crashes.
 #[derive(Default)]
@@ -128,6 +130,16 @@ impl Metric for Detection {
             false_suspicions_per_minute: per_minute(errors.suspicions),
             false_probes_per_minute: per_minute(errors.failed_probes),
         })
+    }
+
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let beliefs = self.watchers.values().flat_map(BTreeMap::values).flatten();
+        let lengths = beliefs
+            .filter(|wrong| wrong.is_measured)
+            .map(|wrong| run.end.saturating_sub(wrong.since));
+        let cause =
+            "the figure leaves out that a node still took a running node for down at the end";
+        unfinished(ObservationKind::FalsePositive, lengths, cause, RAISE_SETTLE)
     }
 }
 

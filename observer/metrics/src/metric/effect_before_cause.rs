@@ -12,7 +12,7 @@ use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Su
 use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::id::OperationId;
-use tidemark_verdict::{Chance, ObservationKind};
+use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 /// The name of the figure for the share of reads that saw an effect before its cause.
 pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
@@ -30,7 +30,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
 const BASIS: &Basis = &Basis {
     evidence: Chance::ReadOfKnownCause,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::ReadFreshness],
+    missing: &[ObservationKind::ReadFreshness, ObservationKind::CausalOrder],
 };
 
 #[derive(Default)]
@@ -71,5 +71,13 @@ impl Metric for EffectBeforeCause {
     fn excluded(&self) -> Option<(&'static str, u64)> {
         let what = "reads not checked for effects before their cause, because earlier operations are unknown or no longer in memory";
         Some((what, self.unknown))
+    }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let cause = "some reads could not be checked, because earlier operations are unknown or no longer in memory";
+        let remedy = "let only recorded clients write, or use more seeds in place of a long run";
+        let missing =
+            MissingObservations::new(ObservationKind::CausalOrder, self.unknown, cause, remedy);
+        Vec::from_iter((self.unknown > 0).then_some(missing))
     }
 }

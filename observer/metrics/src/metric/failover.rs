@@ -3,8 +3,8 @@
 //! Reference: Ongaro and Ousterhout, Raft, USENIX ATC 2014, §9.3 and Figure 16.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::catalog::cluster::NODE_REPORTS;
-use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::coverage::unfinished::{RAISE_SETTLE, unfinished};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -13,6 +13,7 @@ use tidemark_core::event::Event;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Service,
@@ -22,12 +23,18 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Subject::Recovery,
         Quantity::Milliseconds,
         Direction::LowerIsBetter,
-        NODE_REPORTS,
+        BASIS,
     )
     .mean_of("failover")
     .means("from the crash of a partition's leader until the next leader is elected")],
     wants: &[EventClass::Others],
     start: || Box::new(Failovers::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[ObservationKind::Failover],
 };
 
 #[derive(Default)]
@@ -68,6 +75,15 @@ impl Metric for Failovers {
             "crashes of a leader after which no other was elected",
             self.leaderless_since.len() as u64,
         ))
+    }
+
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let lengths = self
+            .leaderless_since
+            .values()
+            .map(|since| run.end.saturating_sub(*since));
+        let cause = "the figure leaves out that a log still had no leader at the end";
+        unfinished(ObservationKind::Failover, lengths, cause, RAISE_SETTLE)
     }
 
     fn times(&self) -> Option<Distribution> {

@@ -5,7 +5,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::MESSAGES;
-use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event};
 use tidemark_stats::spread::{Distribution, MS};
@@ -20,6 +20,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         MESSAGES,
     )
+    .exempt(&[Exemption::ALL_MESSAGES])
     .mean_of("lateness")
     .means("how late messages were delivered because the machine was busy")],
     wants: &[EventClass::Fates],

@@ -6,7 +6,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::NODE_REPORTS;
-use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -19,6 +19,7 @@ pub(crate) const LEADER_CHANGES: &str = "leader_changes_per_minute";
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Service,
     figures: &[FigureDefinition::new(LEADER_CHANGES, "leader changes", Subject::Cluster, Quantity::PerMinute, Direction::LowerIsBetter, NODE_REPORTS)
+        .exempt(&[Exemption::NODE_REPORTS])
     .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],
     wants: &[EventClass::Others],
     start: || Box::new(LeaderChanges::default()),

@@ -11,6 +11,7 @@
 //!
 //! Reference: K. Kingsbury, `jepsen.checker/set-full`, Jepsen 0.1.12 (2019).
 
+use super::lost_updates::OverwrittenUpdates;
 use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::measured::WriteLifecycle as Figures;
 use crate::tally::BlockCounts;
@@ -20,6 +21,7 @@ use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::{grown, lacking};
 use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::MissingObservations;
 
 /// Follows each acknowledged write through the later reads of its key.
 #[derive(Default)]
@@ -30,6 +32,7 @@ pub(crate) struct Lifecycle {
     /// The number of acknowledged writes that supersede an earlier write. They are counted per 250 ms of the run, by the time at which they
     /// returned.
     pub(super) updates: BlockCounts,
+    overwritten: OverwrittenUpdates,
     duplicates: u64,
     missed: BTreeMap<OperationId, MissedWrite>,
     left_out: u64,
@@ -75,12 +78,16 @@ impl Metric for Lifecycle {
             && write.outcome == Outcome::Ok
         {
             self.writes += 1;
+            self.overwritten.add(write, key, seen.judge);
             if seen.judge.is_update(write.id) {
                 self.updates.add(seen.phases.block(write.returned), false);
             }
             grown(&mut self.keys, key).add((write.id, write.returned));
         }
-        if let Some((read, _)) = seen.answered_read() {
+        if let Event::Returned(read) = seen.event
+            && read.is_replica_read()
+            && (seen.place.is_some() || seen.is_closing_read)
+        {
             self.read(seen, read, key);
         }
     }
@@ -119,6 +126,12 @@ impl Metric for Lifecycle {
             lost_updates,
             lost_update_witnesses,
         }
+    }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let is_counted = |write: &&MissedWrite| write.is_lost_update && self.is_lost(write);
+        let counted = self.missed.values().filter(is_counted).count();
+        Vec::from_iter(self.overwritten.beyond(counted as u64))
     }
 
     fn left_out(&self) -> u64 {

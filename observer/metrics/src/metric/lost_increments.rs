@@ -9,15 +9,15 @@
 use super::{
     EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext,
 };
-use crate::catalog::freshness::JUDGED_READS;
 use crate::catalog::writes::LAST_READS;
-use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{Event, OperationKind, Outcome};
+use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
@@ -28,7 +28,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
             Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
-            LAST_READS,
+            TOTALS,
         )
         .means("an acknowledged increment is missing from the last total read of its key"),
         FigureDefinition::new(
@@ -37,12 +37,23 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
             Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
-            JUDGED_READS,
+            EXCESSES,
         )
         .means("the last total read of a key is higher than all its increments can explain"),
     ],
     wants: &[EventClass::Operations],
     start: || Box::new(LostIncrements::default()),
+};
+
+const TOTALS: &Basis = &Basis {
+    evidence: Chance::ReadOfCounter,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: LAST_READS.missing,
+};
+const EXCESSES: &Basis = &Basis {
+    evidence: Chance::ReadOfCounter,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::ReadFreshness],
 };
 
 #[derive(Default)]

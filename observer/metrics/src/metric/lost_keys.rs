@@ -2,7 +2,7 @@
 
 use super::{Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::writes::SURVIVAL;
-use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
@@ -15,6 +15,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         SURVIVAL,
     )
+    .exempt(&[Exemption::CAN_BEGIN_LATER])
     .means("keys that should have a value at the end, and of which no node holds any version")],
     wants: &[],
     start: || Box::new(LostKeys),
@@ -32,7 +33,7 @@ impl Metric for LostKeys {
             return vec![Value::Mean { sum: 0, of: 0 }];
         }
         let is_lost = |key: &_| {
-            run.holdings.versions(key).is_empty() && run.judge.lost(key, &[]) != (Vec::new(), 0)
+            run.holdings.surviving(key).is_empty() && run.judge.lost(key, &[]) != (Vec::new(), 0)
         };
         let sum = run.judge.keys().filter(|key| is_lost(key)).count() as u64;
         vec![Value::Mean { sum, of: 1 }]

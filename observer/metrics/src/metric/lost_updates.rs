@@ -3,12 +3,20 @@
 //! An *update* is a write that supersedes something. An acknowledged update is lost if the last read of its key missed it, in
 //! the sense of [`super::lifecycle`], and returned another update that neither supersedes it nor is superseded by it.
 //!
+//! That cannot see an update that a concurrent one has replaced for good, as in a store that keeps one value. No read misses such an
+//! update. These are missing observations, so that a goal on lost updates does not pass.
+//!
 //! Reference: H. Berenson et al., “A critique of ANSI SQL isolation levels”, SIGMOD 1995, §4.1 (P4).
 
 use super::RunContext;
 use super::lifecycle::{Lifecycle, example_names};
+use crate::judge::{ConflictModel, StalenessJudge};
 use crate::tally::whole_share;
+use tidemark_core::event::Operation;
+use tidemark_core::id::OperationId;
+use tidemark_stats::lookup::grown;
 use tidemark_stats::rate::Rate;
+use tidemark_verdict::{MissingObservations, ObservationKind};
 
 /// Returns the share of updates that were lost (`None` if there were no updates), and the names of the first few lost ones.
 pub(crate) fn lost_updates(
@@ -25,4 +33,41 @@ pub(crate) fn lost_updates(
     }
     let rate = whole_share(&[updates], run.seed, "lost updates");
     ((rate.of > 0).then_some(rate), example_names(lost))
+}
+
+/// Counts the pairs of concurrent updates of which only one can have a lasting effect.
+#[derive(Default)]
+pub(super) struct OverwrittenUpdates {
+    /// The update of each key that was acknowledged last, by the key's number.
+    latest: Vec<Option<OperationId>>,
+    count: u64,
+}
+
+impl OverwrittenUpdates {
+    /// Compares an acknowledged write with the update before it.
+    pub(super) fn add(&mut self, write: &Operation, key: usize, judge: &StalenessJudge) {
+        // A client that increments a register takes the highest of its siblings, so there too only one increment survives. The store
+        // itself merges what it applies for the client, such as the increments of a counter.
+        let is_applied_by_store = write.context_from == Some(write.id);
+        let keeps_one = write.count.is_some()
+            || judge.view() == ConflictModel::OneValue && judge.is_update(write.id);
+        if is_applied_by_store || !keeps_one {
+            return;
+        }
+        if let Some(earlier) = grown(&mut self.latest, key).replace(write.id) {
+            let is_known = judge.start_of_write(earlier).is_some();
+            let are_ordered =
+                judge.supersedes(write.id, earlier) || judge.supersedes(earlier, write.id);
+            self.count += u64::from(is_known && !are_ordered);
+        }
+    }
+
+    /// The overwritten updates, less the `counted` ones that the figure has.
+    pub(super) fn beyond(&self, counted: u64) -> Option<MissingObservations> {
+        let cause = "the figure sees only the updates that the last read of their key missed, but concurrent updates replaced each other before";
+        let remedy = "set the goal on `lost_increments`, with the workload `increments`";
+        let count = self.count.saturating_sub(counted);
+        (count > 0)
+            .then(|| MissingObservations::new(ObservationKind::LostUpdate, count, cause, remedy))
+    }
 }

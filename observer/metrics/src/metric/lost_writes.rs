@@ -1,6 +1,7 @@
 //! Lost writes: acknowledged writes that no node holds at the end, and that neither a held write nor a delete supersedes.
 //!
-//! A node holds what it last reported; after a restart, what it reports from then on. Superseding follows [`crate::judge`], in
+//! A node holds what it last reported; after a restart, what it reports from then on. It also holds the writes in its hints.
+//! Superseding follows [`crate::judge`], in
 //! the view that fits the store. A delete is lost only if what it deleted is held. Writes are often lost together, so the share's
 //! interval resamples blocks of the time in which writes began. Writes beyond the judge's horizon count in the first block.
 //!
@@ -57,7 +58,7 @@ impl Metric for LostWrites {
         let mut examples = Vec::new();
         let mut overwritten_examples = Vec::new();
         for key in run.judge.keys() {
-            let held = run.holdings.versions(key);
+            let held = run.holdings.surviving(key);
             let gone = run.holdings.gone(key);
             let (lost, forgotten) = run.lost_writes(key);
             // It is unknown when forgotten writes began, so they count in the first block.

@@ -79,6 +79,7 @@ use tidemark_core::event::{DetailLevel, Event, FaultSpan};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::Distribution;
+use tidemark_verdict::MissingObservations;
 
 /// Computes figures from the events of a run, which it sees one by one in order of time. It can report at any point.
 pub(crate) trait Metric {
@@ -98,6 +99,11 @@ pub(crate) trait Metric {
     /// Any other cases that the figures leave out: a description for the report, and their number.
     fn excluded(&self) -> Option<(&'static str, u64)> {
         None
+    }
+
+    /// The observations that the figures lack, and that could change the verdict on a goal.
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        Vec::new()
     }
 
     /// If the metric's figure summarizes a distribution of times, returns that distribution, which the run stores for plots. Otherwise
@@ -125,6 +131,10 @@ impl<M: Metric> Metric for Option<M> {
 
     fn report(&self, run: &RunContext<'_>) -> Self::Figures {
         self.as_ref().map(|metric| metric.report(run))
+    }
+
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        self.iter().flat_map(|metric| metric.missing(run)).collect()
     }
 }
 
@@ -345,6 +355,11 @@ impl PlainMetrics {
         metrics.filter_map(|state| state.excluded()).collect()
     }
 
+    pub(crate) fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let metrics = self.metrics.iter().filter_map(|(_, state)| state.as_ref());
+        metrics.flat_map(|state| state.missing(run)).collect()
+    }
+
     /// The distributions of times that are not empty, with their tags in `histograms.hlog`.
     pub(crate) fn distributions(&self) -> impl Iterator<Item = (String, Distribution)> {
         self.metrics.iter().filter_map(|(metric, state)| {
@@ -451,7 +466,7 @@ impl RunContext<'_> {
 
     /// Lists a key's acknowledged writes that are lost at the end of the run. Also counts lost writes so old that their ids were forgotten.
     pub(crate) fn lost_writes(&self, key: &Bytes) -> (Vec<LostWrite>, u64) {
-        let held = self.holdings.versions(key);
+        let held = self.holdings.surviving(key);
         let (mut lost, forgotten) = self.judge.lost(key, &held);
         // The judge takes a later append for an overwrite, so it finds only the lost records after the newest one that is held. If it
         // has lost writes that it cannot name, the nodes hold nothing of the key, and it has counted every record.

@@ -19,6 +19,8 @@ pub(crate) struct ObservedEvent<'a> {
     pub(crate) memory: Duration,
     /// If the event is the return of a measured operation: the phase and time block in which the operation started.
     pub(crate) place: Option<PhaseAndBlock>,
+    /// True if the event is the return of a read that checks a counter after the load. Such a read is not measured, and has no `place`.
+    pub(crate) is_closing_read: bool,
     /// If the event is the start or the return of an operation: the index of its key in the `StalenessJudge`. Every write and every
     /// answered read has one.
     pub(crate) key: Option<usize>,

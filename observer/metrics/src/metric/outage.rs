@@ -14,7 +14,7 @@ use crate::judge::Moment;
 use crate::measured::Value;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tidemark_core::event::Operation;
+use tidemark_core::event::{Operation, OperationStatus};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::spread::{Distribution, MS};
@@ -39,7 +39,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
 const BASIS: &Basis = &Basis {
     evidence: Chance::Request,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::Outage],
+    missing: &[
+        ObservationKind::Request,
+        ObservationKind::Outage,
+        ObservationKind::OpenOperation,
+    ],
 };
 
 #[derive(Default)]
@@ -90,7 +94,10 @@ impl Metric for Outages {
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         let load = seen.request().map(|(operation, _)| operation);
         let is_client = |operation: &&Operation| operation.id.issuer().role() == Role::Client;
-        let Some(operation) = load.filter(is_client) else {
+        // The end of the run is no failure of the store.
+        let has_ended =
+            |operation: &&Operation| operation.status_code() != OperationStatus::Cancelled;
+        let Some(operation) = load.filter(is_client).filter(has_ended) else {
             return;
         };
         let next = self.states.len();

@@ -6,7 +6,7 @@
 //! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests and what they cost).
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::definition::{Basis, Direction, Events, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::Event;
 use tidemark_core::message::Method;
@@ -23,6 +23,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         BASIS,
     )
+    .exempt(&[Exemption::NODE_REPORTS])
     .means("how many other nodes a coordinator asked for a read")],
     wants: &[EventClass::Reads, EventClass::SentFetches],
     start: || Box::new(ReadRequests::default()),

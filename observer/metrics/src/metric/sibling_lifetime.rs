@@ -1,17 +1,20 @@
 //! Sibling lifetime: from the first read that returned several versions of a key until the next one that returned at most one.
 //!
-//! It ends when a read shows that the siblings were replaced. Siblings that the last read of a key still returned do not count.
+//! It ends when a read shows that the siblings were replaced. Siblings that the last read of a key still returned are a missing
+//! observation: they lived at least until that read.
 //!
 //! Reference: G. DeCandia et al., “Dynamo”, SOSP 2007, §6.3, which counts divergent versions but not how long they last.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::catalog::freshness::RETURNED_VALUES;
-use crate::definition::{Direction, FigureDefinition, Flaw, Quantity, Subject};
+use crate::coverage::unfinished::unfinished;
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Flaw, Quantity, Subject};
 use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Versions,
@@ -21,12 +24,18 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Subject::Siblings,
         Quantity::Milliseconds,
         Direction::SizeOf(SIBLINGS),
-        RETURNED_VALUES,
+        BASIS,
     )
     .mean_of("sibling_lifetime")
     .means("how long reads of a key kept returning siblings")],
     wants: &[EventClass::Reads],
     start: || Box::new(SiblingLifetime::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::ReturnedValue,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::SiblingLifetime],
 };
 
 const SIBLINGS: Flaw = Flaw {
@@ -37,8 +46,8 @@ const SIBLINGS: Flaw = Flaw {
 
 #[derive(Default)]
 struct SiblingLifetime {
-    /// For each key whose last read returned siblings: the time since which every read of the key has returned siblings.
-    since: BTreeMap<Bytes, Duration>,
+    /// For each key whose last read returned siblings: the time in which every read of the key has returned siblings.
+    open: BTreeMap<Bytes, Range<Duration>>,
     lifetimes: Distribution,
 }
 
@@ -50,18 +59,27 @@ impl Metric for SiblingLifetime {
             return;
         };
         if read.versions.len() > 1 {
-            if !self.since.contains_key(&read.key) {
-                self.since.insert(read.key.clone(), read.returned);
-            }
-        } else if !self.since.is_empty()
-            && let Some(since) = self.since.remove(&read.key)
-        {
-            self.lifetimes.add_time(read.returned.saturating_sub(since));
+            let open = self.open.entry(read.key.clone());
+            open.or_insert(read.returned..read.returned).end = read.returned;
+        } else if let Some(open) = self.open.remove(&read.key) {
+            self.lifetimes
+                .add_time(read.returned.saturating_sub(open.start));
         }
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
         vec![Value::Spread(self.lifetimes.spread(MS))]
+    }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let lengths = self
+            .open
+            .values()
+            .map(|open| open.end.saturating_sub(open.start));
+        let cause =
+            "the figure leaves out the siblings that the last read of their key still returned";
+        let remedy = "raise `duration`, or let clients replace the siblings that they read";
+        unfinished(ObservationKind::SiblingLifetime, lengths, cause, remedy)
     }
 
     fn times(&self) -> Option<Distribution> {

@@ -3,7 +3,7 @@
 //! Unlike a share of reads, this tells siblings that were merged from those that stay or grow.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::definition::{Basis, Direction, Events, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
@@ -19,6 +19,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         BASIS,
     )
+    .exempt(&[Exemption::STATE_AT_END])
     .mean_of("siblings_at_end")
     .means("how many versions the last read of a key returned")],
     wants: &[EventClass::Reads],

@@ -4,7 +4,7 @@
 //! on its way, or siblings that all replicas hold; more means that replicas have diverged.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::definition::{Basis, Direction, Events, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use smallvec::SmallVec;
 use tidemark_core::id::OperationId;
@@ -21,6 +21,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         BASIS,
     )
+    .exempt(&[Exemption::NODE_REPORTS])
     .mean_of("divergence_width")
     .means("how many distinct versions the replicas of a key held at the moment of a read")],
     wants: &[EventClass::Reads],

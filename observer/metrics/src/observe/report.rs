@@ -63,7 +63,17 @@ impl RunObserver {
         let exposed = self.exposure.report(run);
         let convergence = self.convergence.report(run);
         let equal_after = convergence.known().and_then(|known| known.after_heal_s);
-        let (coverage, service_incidents) = self.coverage.report(run);
+        let (mut coverage, service_incidents) = self.coverage.report(run);
+        coverage.missing.extend(
+            [
+                self.plain.missing(run),
+                self.arrivals.missing(run),
+                self.convergence.missing(run),
+                self.detection.missing(run),
+                self.lifecycle.missing(run),
+            ]
+            .concat(),
+        );
 
         // Each of these reports has an entry for every phase.
         let phases = run.phases.iter().enumerate().map(|(index, span)| {

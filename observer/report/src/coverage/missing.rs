@@ -2,6 +2,7 @@
 
 use tidemark_metrics::measured::{FaultFigures, Figures};
 use tidemark_metrics::multi_key::ReadAnomaly;
+use tidemark_stats::rate::DistributionSummary;
 use tidemark_verdict::{MissingObservations, ObservationKind};
 
 pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
@@ -11,6 +12,7 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     all.extend(unjudged_multi_key_reads(figures));
     all.extend(unread_writes(figures));
     all.extend(undetected_crashes(figures));
+    all.extend(incomplete_change(figures));
     all.extend(load_without_writes(figures));
     all.extend(fault_within_warmup(figures));
     if contradicts_arrivals(figures) {
@@ -53,12 +55,15 @@ fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
     }
     for lag in figures.replication_lag.known().into_iter().flatten() {
         if lag.of > lag.ms.count {
-            all.push(MissingObservations::new(
-                ObservationKind::ReplicationLag(lag.replica),
-                lag.of - lag.ms.count,
-                "the figure leaves out writes that never arrived",
-                remedy,
-            ));
+            all.push(
+                MissingObservations::new(
+                    ObservationKind::ReplicationLag(lag.replica),
+                    lag.of - lag.ms.count,
+                    "the figure leaves out writes that never arrived",
+                    remedy,
+                )
+                .unfinished(),
+            );
         }
     }
     all
@@ -75,12 +80,9 @@ fn open_divergences(figures: &Figures) -> Vec<MissingObservations> {
     ] {
         if open > 0 {
             let cause = "the figure leaves out replicas that still differed at the end";
-            all.push(MissingObservations::new(
-                kind,
-                open,
-                cause,
-                LET_REPLICAS_CONVERGE,
-            ));
+            all.push(
+                MissingObservations::new(kind, open, cause, LET_REPLICAS_CONVERGE).unfinished(),
+            );
         }
     }
     all
@@ -144,16 +146,56 @@ fn unread_writes(figures: &Figures) -> Option<MissingObservations> {
     }
 }
 
-fn undetected_crashes(figures: &Figures) -> Option<MissingObservations> {
-    let detected = figures.detection.known()?.detected;
-    (detected.of > detected.count).then(|| {
-        MissingObservations::new(
+fn undetected_crashes(figures: &Figures) -> Vec<MissingObservations> {
+    let Some(detection) = figures.detection.known() else {
+        return Vec::new();
+    };
+    let without = |times: &Option<DistributionSummary>| {
+        detection
+            .crashes
+            .saturating_sub(times.as_ref().map_or(0, |times| times.count))
+    };
+    let counts = [
+        (
             ObservationKind::CrashDetection,
-            detected.of - detected.count,
-            "the figure leaves out crashes that a node never detected",
-            "keep the crashed nodes down for longer than the goal's limit",
+            detection.detected.of - detection.detected.count,
+            "a node never detected",
+        ),
+        (
+            ObservationKind::FirstCrashDetection,
+            without(&detection.first_ms),
+            "no node detected",
+        ),
+        (
+            ObservationKind::FailedProbe,
+            without(&detection.first_failed_probe_ms),
+            "no probe met",
+        ),
+    ];
+    let remedy = "keep the crashed nodes down for longer than the goal's limit";
+    let lacking = counts.into_iter().filter(|(_, count, _)| *count > 0);
+    Vec::from_iter(lacking.map(|(kind, count, fate)| {
+        MissingObservations::new(
+            kind,
+            count,
+            format!("the figure leaves out crashes that {fate}"),
+            remedy,
         )
-    })
+    }))
+}
+
+fn incomplete_change(figures: &Figures) -> Option<MissingObservations> {
+    let change = figures
+        .member_changes
+        .iter()
+        .find(|change| !change.is_complete)?;
+    let cause = format!("the change “{}” did not complete", change.name);
+    let remedy = "raise `settle` or `handover.rate` until it does";
+    Some(MissingObservations::uncounted(
+        ObservationKind::MembershipChange,
+        cause,
+        remedy,
+    ))
 }
 
 /// Marks freshness and convergence as untested if no write was acknowledged during the load. Every replica then has the initial keys, so no

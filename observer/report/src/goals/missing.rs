@@ -4,6 +4,7 @@
 //! - Each missing observation may move a share by one part of its observations, and a count by one.
 //! - The missing values of a distribution are taken to be its largest. They push a percentile up, and leave a mean and a maximum unbounded,
 //!   unless they are known to be at most a certain time.
+//! - A miss stands only if it would do so even if everything that was still under way had ended well at once.
 
 use super::remedy::DataSource;
 use crate::uncertainty::measurement;
@@ -14,7 +15,7 @@ use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;
 use tidemark_sweep::RunSummary;
-use tidemark_sweep::goal::{WorstCase, pass_without_interval, worst_case};
+use tidemark_sweep::goal::{WorstCase, best_case, pass_without_interval, worst_case};
 use tidemark_verdict::{
     Coverage, MissingObservations, MissingValue, NotJudgedReason, ObservationKind, ReasonKind,
     SHORTEST_TIMEOUT_MS,
@@ -55,6 +56,11 @@ impl<'a> MissingEvidence<'a> {
             self.missing
                 .retain(|missing| longest_ms(missing).is_none_or(|ms| Some(ms) > goal.at_most));
         }
+        // Nearly every run ends with some young siblings, and no `settle` ends them. Only old ones are a reason for doubt.
+        self.missing.retain(|missing| {
+            missing.kind != ObservationKind::SiblingLifetime
+                || Some(shortest(missing, Unit::Milliseconds)) > goal.at_most
+        });
         self
     }
 
@@ -127,7 +133,7 @@ impl<'a> MissingEvidence<'a> {
     pub fn breach(&self, goal: &Oracle) -> Option<String> {
         let limit = goal.at_most?;
         let is_beyond_limit = |missing: &&MissingObservations| match missing.value {
-            MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3 > limit,
+            MissingValue::AtLeast(_) => shortest(missing, self.figure.unit) > limit,
             // The other figures of losses are about one way of losing a write, which is not known.
             MissingValue::Lost => self.figure.subject() == Subject::LostWrites,
             MissingValue::Unknown | MissingValue::AtMost(_) => false,
@@ -136,9 +142,12 @@ impl<'a> MissingEvidence<'a> {
         let count: u64 = certain.iter().filter_map(|missing| missing.count).sum();
         let largest = certain.iter().rev().max_by_key(|missing| missing.count)?;
 
+        let hopeful = self.hopeful(goal);
         let is_broken = match self.figure.percentile() {
-            Some(percentile) => self.breaks_percentile(goal, percentile, count),
-            None if self.is_of_distribution() => self.lowest_mean(&certain) > limit,
+            Some(percentile) => self.breaks_percentile(goal, percentile, count, total(&hopeful)),
+            None if self.is_of_distribution() => {
+                self.lowest_mean(&[&certain[..], &hopeful].concat()) > limit
+            }
             None => goal.judge(&self.shifted(self.shift_by(count))) == Verdict::Fails,
         };
         let cause = &largest.reason.cause;
@@ -151,6 +160,49 @@ impl<'a> MissingEvidence<'a> {
             Some(_) => format!("{}, but {breach}", measurement(self.measured)),
             None => breach,
         })
+    }
+
+    /// Why the goal may be met although the measured figure misses it. `None` if nothing that was still under way could undo the miss.
+    pub(super) fn hope(&self, goal: &Oracle) -> Option<NotJudgedReason> {
+        let hopeful = self.hopeful(goal);
+        let largest = hopeful.iter().rev().max_by_key(|missing| missing.count)?;
+        let count = total(&hopeful);
+        let stands = match (self.figure.percentile(), goal.at_most) {
+            _ if !self.is_of_distribution() => {
+                let shift = self.shift_by(count);
+                [shift, -shift]
+                    .into_iter()
+                    .all(|shift| goal.judge(&self.shifted(shift)) == Verdict::Fails)
+            }
+            (_, None) | (Some(1.0), _) => true,
+            (Some(_), _) => best_case(&self.figure, self.measured.count, count, self.runs)
+                .is_some_and(|best| goal.judge(&best) == Verdict::Fails),
+            (None, Some(limit)) => {
+                let unfinished = self.missing.iter().filter(|missing| missing.is_unfinished);
+                self.lowest_mean(&Vec::from_iter(unfinished)) > limit
+            }
+        };
+        let mut reason = largest.reason.clone();
+        reason.cause = format!(
+            "{}, but {} could change the result: {}",
+            measurement(self.measured),
+            counted(count, "missing observations"),
+            reason.cause
+        );
+        (!stands).then_some(reason)
+    }
+
+    /// The observations that were still under way at the end, and that could have ended within the goal's limit.
+    fn hopeful(&self, goal: &Oracle) -> Vec<&MissingObservations> {
+        let may_end_well = |missing: &&MissingObservations| {
+            // Siblings end only under load, which a longer `settle` does not bring.
+            missing.is_unfinished
+                && missing.kind != ObservationKind::SiblingLifetime
+                && goal
+                    .at_most
+                    .is_none_or(|limit| shortest(missing, self.figure.unit) <= limit)
+        };
+        self.missing.iter().filter(may_end_well).collect()
     }
 
     /// Why the goal may be missed although the measured figure meets it. `None` if the missing observations cannot break the goal.
@@ -215,8 +267,9 @@ impl<'a> MissingEvidence<'a> {
     }
 
     /// True if the percentile exceeds the goal's limit once `count` missing observations are included, all of which are beyond that limit.
-    fn breaks_percentile(&self, goal: &Oracle, percentile: f64, count: u64) -> bool {
-        let all = self.measured.count + count;
+    /// A further number of `hopeful` ones may be within it.
+    fn breaks_percentile(&self, goal: &Oracle, percentile: f64, count: u64, hopeful: u64) -> bool {
+        let all = self.measured.count + count + hopeful;
         if self.figure.is_thin(all) {
             return false;
         }
@@ -228,7 +281,9 @@ impl<'a> MissingEvidence<'a> {
         } else {
             share
         };
-        let worst = self.worst_case(count).filter(|worst| worst.is_exact);
+        let worst = self
+            .worst_case(count)
+            .filter(|worst| worst.is_exact && hopeful == 0);
         lowest_share > 1.0 - percentile
             || worst.is_some_and(|worst| goal.judge(&worst.estimate) == Verdict::Fails)
     }
@@ -236,13 +291,17 @@ impl<'a> MissingEvidence<'a> {
     /// The lowest value that the mean can have once the missing observations in `added` are included.
     fn lowest_mean(&self, added: &[&MissingObservations]) -> f64 {
         let lowest = self.measured.low.or(self.measured.value).unwrap_or(0.0);
-        let mut count = self.measured.count as f64;
+        // A figure such as the time to converge has one value for each run.
+        let mut count = match self.figure.statistic() {
+            _ if self.measured.value.is_none() => 0.0,
+            Some(_) => self.measured.count as f64,
+            None => self.measured.seeds as f64,
+        };
         let mut sum = lowest * count;
         for missing in added {
-            if let (Some(number), MissingValue::AtLeast(time)) = (missing.count, missing.value) {
-                count += number as f64;
-                sum += number as f64 * time.as_secs_f64() * 1e3;
-            }
+            let number = missing.count.unwrap_or(0) as f64;
+            count += number;
+            sum += number * shortest(missing, self.figure.unit);
         }
         sum / count
     }
@@ -333,6 +392,19 @@ impl<'a> MissingEvidence<'a> {
             ..self.measured.clone()
         }
     }
+}
+
+/// The lower bound on each of the durations that were not observed, in seconds if that is the `unit`, and otherwise in milliseconds.
+fn shortest(missing: &MissingObservations, unit: Unit) -> f64 {
+    match missing.value {
+        MissingValue::AtLeast(time) if unit == Unit::Seconds => time.as_secs_f64(),
+        MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3,
+        MissingValue::Unknown | MissingValue::AtMost(_) | MissingValue::Lost => 0.0,
+    }
+}
+
+fn total(all: &[&MissingObservations]) -> u64 {
+    all.iter().filter_map(|missing| missing.count).sum()
 }
 
 /// The upper bound, in milliseconds, on each of the durations that were not observed; `None` if no bound is known.
