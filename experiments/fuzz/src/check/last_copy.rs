@@ -206,6 +206,19 @@ impl WriteTrail<'_> {
             .is_some_and(|at| at <= time)
     }
 
+    /// True if a node stored something under the name of the write before the write began. A flipped bit in an earlier call has then given
+    /// that call this name, and a log takes the write for a retry of it.
+    fn has_lost_its_name(&self) -> bool {
+        let mut earlier = self
+            .trial
+            .events
+            .iter()
+            .take_while(|event| event.at() < self.write.invoked);
+        earlier.any(
+            |event| matches!(event, Event::Stored(stored) if stored.operation == self.write.id),
+        )
+    }
+
     fn is_after_run(&self, time: Duration) -> bool {
         time > self.trial.plan.duration.0 + self.trial.plan.settle.0
     }
@@ -228,7 +241,7 @@ impl WriteTrail<'_> {
             lost_log()
         } else if discarded_hints.any(|hint| hint.operation == self.write.id) {
             hint_overflow()
-        } else if self.has_corrupted_call(self.write.returned) {
+        } else if self.has_corrupted_call(self.write.returned) || self.has_lost_its_name() {
             // A flipped bit in the client's call can turn it into a write of another key.
             LossCause::Fault
         } else {
