@@ -6,7 +6,7 @@ mod load;
 mod store;
 pub mod text;
 
-pub use load::{extra_operations, load, workload};
+pub use load::{clients, extra_operations, load, workload};
 pub use store::{quorum_legend, repair, sites, store};
 
 use super::{Fault, Plan};

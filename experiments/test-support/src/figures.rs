@@ -19,6 +19,7 @@ pub fn figures() -> Figures {
     let cut = "n3 is cut off";
     let after = "after n3 is cut off";
     Figures {
+        interrupted_phases: Default::default(),
         selection: None,
         run: RunFigures {
             plan: "quickstart".to_owned(),

@@ -307,7 +307,9 @@ impl Distribution {
 
 impl Distribution {
     /// Describes the distribution for a reader who does not know the notation of plans, such as "10ms on average (exponential)".
-    pub(crate) fn in_words(&self) -> String {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_words(&self) -> String {
         match &self.0 {
             DistributionSpec::Uniform { from, to } => format!("{from} to {to} (uniform)"),
             DistributionSpec::Exponential(mean) => format!("{mean} on average (exponential)"),
@@ -320,12 +322,21 @@ impl Distribution {
             DistributionSpec::Mixture(components) => {
                 format!("a mixture of {} distributions", components.len())
             }
-            DistributionSpec::Constant(_)
-            | DistributionSpec::Pareto { .. }
-            | DistributionSpec::Weibull { .. }
-            | DistributionSpec::Gamma { .. }
-            | DistributionSpec::Percentiles(_)
-            | DistributionSpec::Samples(_) => self.to_string(),
+            DistributionSpec::Pareto { scale, shape } => {
+                format!("{scale} or more (Pareto, shape {shape})")
+            }
+            DistributionSpec::Weibull { scale, shape } => {
+                format!("a random time (Weibull, scale {scale}, shape {shape})")
+            }
+            DistributionSpec::Gamma { scale, shape } => {
+                format!("a random time (gamma, scale {scale}, shape {shape})")
+            }
+            DistributionSpec::Percentiles(percentiles) => format!("a random time ({percentiles})"),
+            DistributionSpec::Samples(sorted) => {
+                let (shortest, longest) = (sorted[0], sorted[sorted.len() - 1]);
+                format!("{shortest} to {longest} ({} samples)", sorted.len())
+            }
+            DistributionSpec::Constant(time) => time.to_string(),
         }
     }
 }

@@ -6,6 +6,7 @@ mod terminal;
 
 pub(crate) use html::embedded;
 
+use crate::main_figures::MainFigure;
 use crate::plot::Plot;
 use crate::setup::SetupRow;
 use crate::table::Table;
@@ -32,6 +33,15 @@ pub(crate) enum Block<'a> {
     /// Labelled lines that say what was run.
     Setup(Vec<SetupRow>),
     Table(Table),
+    /// Lines that belong to the table above them.
+    TableRemarks(Vec<String>),
+    /// The main figures of a single run, each with the lines that say what it counts.
+    MainFigures(Vec<MainFigure>),
+    /// Blocks that a page sets apart, or side by side, by a CSS `class`.
+    Group {
+        class: &'static str,
+        body: Document<'a>,
+    },
     /// A link with this `text` to a file, whose `path` is relative to the report.
     Link {
         text: String,
@@ -66,6 +76,16 @@ pub(crate) enum Tone {
     Plain,
     /// A legend or a definition.
     Note,
+}
+
+impl Block<'_> {
+    /// Something that only a page shows.
+    pub(crate) fn only_on_page(markup: Markup) -> Self {
+        Self::Html {
+            markup,
+            substitute: Document::default(),
+        }
+    }
 }
 
 impl<'a> Document<'a> {

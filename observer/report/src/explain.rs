@@ -187,6 +187,8 @@ struct FoundOperation {
     excuse: EmptyReadExplanation,
     /// For each replica that answered the read: why it lacked the missed write.
     attributions: Vec<(NodeId, Attribution)>,
+    /// The replicas whose cause lies at the node that was to relay the write to them, each with that relay.
+    relays: BTreeMap<NodeId, NodeId>,
     /// The one cause under which the report counts this stale read, chosen among those of the replicas that answered.
     label: Attribution,
     /// If the read shows an effect before its cause: the chain between them, in words.
@@ -287,6 +289,15 @@ impl OperationFinder {
         let nodes = operation.answered.iter();
         let attributions =
             nodes.filter_map(|node| Some((*node, self.evidence.blame(operation, missed?, *node))));
+        let attributions = Vec::from_iter(attributions);
+        let relays = attributions.iter().filter_map(|(node, cause)| {
+            let (write, _) = missed?;
+            Some((
+                *node,
+                self.evidence
+                    .relay_at_fault(operation, write, *node, cause)?,
+            ))
+        });
         let mut returned = operation.versions.iter();
         let witnessed = returned.find_map(|write| Some((*write, self.judge.witness(*write)?)));
         let witness_matters = missed.is_some() && self.judge.view() == ConflictModel::OneValue;
@@ -294,7 +305,8 @@ impl OperationFinder {
             witnessed: if witness_matters { witnessed } else { None },
             excuse: self.judge.last_excuse(),
             unjudged: self.judge.unjudged_reason(),
-            attributions: attributions.collect(),
+            relays: relays.collect(),
+            attributions,
             chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
             operation: operation.clone(),

@@ -3,6 +3,7 @@
 use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_stats::words::percent;
 use tidemark_sweep::SweepFigures;
+use tidemark_verdict::Chance;
 
 /// The share of operations that failed, given the share that succeeded. `None` if it is below 1%, and so too small to distort a p99.
 pub(crate) fn notable_failures(availability: Option<f64>) -> Option<f64> {
@@ -10,19 +11,25 @@ pub(crate) fn notable_failures(availability: Option<f64>) -> Option<f64> {
     failed.filter(|failed| *failed >= NOTABLE)
 }
 
-/// A remark like "(78% failed)" to show beside a cell's value of `figure`. Empty unless `figure` is the first latency among the `shown`
-/// figures, and at least 1% of the cell's operations failed.
+/// A remark like "(78% failed)" to show beside a cell's value of `figure`. The share is that of the reads beside a latency of reads, and
+/// that of the writes beside one of writes. Empty unless `figure` is the first such latency among the `shown` figures, and the share is at
+/// least 1%.
 pub(crate) fn failures_beside(
     figures: &SweepFigures,
     cell: usize,
     figure: &FigureDefinition<'_>,
     shown: &[FigureDefinition<'_>],
 ) -> String {
-    let is_first_latency = shown.iter().find(is_latency) == Some(figure);
-    let Some(failed) = failures(figures, cell).filter(|_| is_first_latency) else {
+    let successes = successes_of(figure);
+    let first_alike = shown
+        .iter()
+        .filter(is_latency)
+        .find(|other| successes_of(other) == successes);
+    let failed = failures(figures, cell, successes);
+    let Some(failed) = failed.filter(|_| first_alike == Some(figure)) else {
         return String::new();
     };
-    // The availability is that of the whole run, even if the latency is only that of a phase or a site.
+    // The share is that of the whole run, even if the latency is only that of a phase or a site.
     match figure.phase().or(figure.site()) {
         Some(_) => format!("({} of all failed)", percent(failed)),
         None => format!("({} failed)", percent(failed)),
@@ -47,12 +54,11 @@ pub(crate) fn legend_of_cells(
 ) -> Vec<String> {
     let cells = || cells.iter().copied();
     let mut sentences = Vec::new();
-    let mut latencies = shown.iter().filter(is_latency).peekable();
-    if latencies.peek().is_some() && cells().any(|cell| failures(figures, cell).is_some()) {
-        sentences.push(
-            "Latencies leave out failed operations, whose share counts reads and writes together."
-                .to_owned(),
-        );
+    let latencies = shown.iter().filter(is_latency);
+    let has_failures =
+        |latency| cells().any(|cell| failures(figures, cell, successes_of(latency)).is_some());
+    if latencies.clone().any(has_failures) {
+        sentences.push("A latency leaves out the reads or writes that failed.".to_owned());
     }
     let mut values = latencies
         .flat_map(|figure| cells().filter_map(|cell| figures.figure(cell, figure.name)?.value));
@@ -67,9 +73,9 @@ pub(crate) fn legend_of_cells(
 /// It tells reads from writes, because a setting often makes only one kind fail, which the share of all operations hides.
 pub(crate) fn most_failures(figures: &SweepFigures) -> Option<String> {
     let cell = figures.worst_cell(&FigureDefinition::named(AVAILABILITY)?)?;
-    let all = percent(failures(figures, cell)?);
+    let all = percent(failures(figures, cell, AVAILABILITY)?);
     let failed = |availability| Some(percent(1.0 - figures.figure(cell, availability)?.value?));
-    let shares = match (failed("reads_available"), failed("writes_available")) {
+    let shares = match (failed(READS), failed(WRITES)) {
         (Some(reads), Some(writes)) => format!("{reads} of the reads and {writes} of the writes"),
         _ => format!("{all} of the operations"),
     };
@@ -82,8 +88,17 @@ pub(crate) fn most_failures(figures: &SweepFigures) -> Option<String> {
     })
 }
 
-fn failures(figures: &SweepFigures, cell: usize) -> Option<f64> {
-    notable_failures(figures.figure(cell, AVAILABILITY)?.value)
+/// The share of operations that failed in a cell, if it is notable. `successes` names the figure for the share that succeeded.
+fn failures(figures: &SweepFigures, cell: usize, successes: &str) -> Option<f64> {
+    notable_failures(figures.figure(cell, successes)?.value)
+}
+
+/// The name of the figure for the share of successes among the operations that a latency is about.
+fn successes_of(latency: &FigureDefinition<'_>) -> &'static str {
+    match latency.chance() {
+        Chance::AnsweredRead | Chance::AnsweredMultiKeyRead | Chance::ReadRequest => READS,
+        _ => WRITES,
+    }
 }
 
 fn is_latency(figure: &&FigureDefinition<'_>) -> bool {
@@ -93,6 +108,8 @@ fn is_latency(figure: &&FigureDefinition<'_>) -> bool {
 /// Why an operation can take no time at all, as a clause.
 pub(crate) const WHY_ZERO: &str = "no delayed message was needed, and simulated nodes take no time";
 const AVAILABILITY: &str = "availability";
+const READS: &str = "reads_available";
+const WRITES: &str = "writes_available";
 /// A latency gets a remark about failed operations if at least this share of operations failed. Latencies leave failed operations out, so
 /// with 1% of failures the p99 says nothing about the slowest 1%.
 const NOTABLE: f64 = 0.01;

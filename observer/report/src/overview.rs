@@ -1,5 +1,8 @@
-//! What both the summary and the report of a single run begin with.
+//! What both the summary and the report of a single run begin with: the set-up, whatever is wrong or was not judged, and the main figures.
 
+use crate::document::{Block, Document, Tone};
+use crate::findings;
+use crate::main_figures::main_figures_of_run;
 use crate::setup::Setup;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::measured::Figures;
@@ -20,4 +23,53 @@ pub struct RunOverview<'a> {
     pub notes: &'a [String],
     /// Where the run's files are, and how to repeat it.
     pub manifest: &'a Manifest,
+}
+
+/// What the terminal or a page adds to the parts that they share.
+#[derive(Default)]
+pub(crate) struct Additions<'a> {
+    /// Replaces the set-up, if that is not the plan's.
+    pub(crate) setup: Option<Block<'a>>,
+    pub(crate) problems: Document<'a>,
+    pub(crate) before_figures: Document<'a>,
+    pub(crate) beside_figures: Document<'a>,
+    pub(crate) after_figures: Document<'a>,
+}
+
+impl<'a> RunOverview<'a> {
+    /// Lays out the opening of a summary or a report. The doubts about the figures come before them.
+    pub(crate) fn document(self, additions: Additions<'a>) -> Document<'a> {
+        let mut problems = Document::from_iter([Block::Problems {
+            verdict: self.verdict,
+            most_lines: usize::MAX,
+        }]);
+        problems.say(Tone::Problem, &self.setup.warnings);
+        problems.say(Tone::Problem, findings::warnings(self.figures));
+        problems.append(additions.problems);
+
+        let setup = additions
+            .setup
+            .unwrap_or_else(|| Block::Setup(self.setup.rows()));
+        let mut document = Document::from_iter([
+            setup,
+            Block::Group {
+                class: "problems",
+                body: problems,
+            },
+        ]);
+        document.append(additions.before_figures);
+        let rows = main_figures_of_run(self);
+        if !rows.is_empty() {
+            let mut body = Document::from_iter([Block::MainFigures(rows)]);
+            body.append(additions.beside_figures);
+            document.add(Block::Group {
+                class: "results",
+                body,
+            });
+        }
+        document.append(additions.after_figures);
+        document.say(Tone::Note, findings::notes(self.figures));
+        document.say(Tone::Note, self.notes);
+        document
+    }
 }

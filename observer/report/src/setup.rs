@@ -22,7 +22,7 @@ pub struct Setup {
     pub load: Vec<String>,
     /// True if each client waits for its answer. The throughput is then a result of the run, and not a setting.
     pub is_closed_loop: bool,
-    /// What the clients' operations are like: their keys, and their share of reads.
+    /// What the clients' operations are like: their keys, their share of reads, and the nodes that they go to.
     pub workload: Vec<String>,
     /// A phrase that explains why the figures count more or fewer operations than the load's rate suggests.
     pub operation_count: String,
@@ -95,14 +95,6 @@ impl Setup {
         rows.retain(|row| !row.lines.is_empty());
         rows
     }
-
-    /// The set-up for the terminal.
-    pub(crate) fn lines(&self, style: ColourMode) -> Vec<String> {
-        let rows = self.rows();
-        rows.iter()
-            .flat_map(|row| row.terminal_lines(style))
-            .collect()
-    }
 }
 
 impl SetupRow {
@@ -114,12 +106,6 @@ impl SetupRow {
             style.paint(DIM, &format!("{:INDENT$}", format!("  {label}"))) + &line
         });
         lines.collect()
-    }
-}
-
-impl Render for Setup {
-    fn render(&self) -> Markup {
-        html! { dl.setup { @for row in self.rows() { (row) } } }
     }
 }
 

@@ -80,7 +80,8 @@ pub fn worst_case(
     }
     let has_histograms = PoolingMethod::of(figure, runs.values()) != PoolingMethod::Mean;
     let (estimate, is_exact) = match figure.at_percentile(percentile) {
-        Some(raised) if has_histograms => (estimate(&raised, runs), true),
+        // A maximum is found by its own name, not in a histogram.
+        Some(raised) if has_histograms && percentile < 1.0 => (estimate(&raised, runs), true),
         Some(_) | None => {
             // Without histograms, the next percentile that runs report is an upper bound.
             let mut statistics = STATISTICS.into_iter();
@@ -217,7 +218,7 @@ mod tests {
         let observed: Vec<u64> = (1..=1_000).collect();
         let runs = runs_with(std::slice::from_ref(&observed));
         for (name, percent) in [("latency_get_ok_p50_ms", 50), (P99, 99)] {
-            for missing in [1, 5, 10, 11, 400, 1_001] {
+            for missing in [1, 5, 10, 11, 400, 1_000, 1_001] {
                 let rank = ((observed.len() + missing) * percent).div_ceil(100);
                 let expected = observed.get(rank - 1).map(|ms| *ms as f64);
                 let figure = FigureDefinition::named(name).unwrap();

@@ -25,7 +25,7 @@ impl SweepFigures {
                 names.extend(DETECTION);
             }
             if has_losses {
-                names.push(LOST_WRITES);
+                names.insert(0, LOST_WRITES);
             }
             if self.is_about_load() {
                 names.push("goodput");

@@ -73,7 +73,7 @@ fn described(plan: &Plan) -> Setup {
         repair: describe::repair(plan),
         load: describe::load(plan),
         is_closed_loop: plan.client.is_closed_loop(),
-        workload: describe::workload(plan),
+        workload: [describe::workload(plan), describe::clients(plan)].concat(),
         operation_count: String::new(),
         network: describe::network(plan),
         faults: describe::faults(plan),

@@ -2,6 +2,7 @@
 
 use super::time;
 use crate::Plan;
+use crate::client::RoutingPolicy;
 use crate::estimate::load_sample::{ExtraRequest, LoadSample};
 use crate::request::LengthDistribution;
 use crate::workload;
@@ -124,6 +125,28 @@ pub fn workload(plan: &Plan) -> Vec<String> {
     }
     if workload::of(&plan.workload).is_ok_and(|workload| !workload.closing().1.is_empty()) {
         phrases.push("after the load, every key is read".to_owned());
+    }
+    phrases
+}
+
+/// How clients choose their nodes and react to failures, as far as that differs from the defaults. By default, a client stays with one
+/// node, and sends each operation once.
+#[must_use]
+pub fn clients(plan: &Plan) -> Vec<String> {
+    let client = &plan.client;
+    let route = match client.route {
+        RoutingPolicy::Sticky => client.move_after.map(|_| "clients move between nodes"),
+        RoutingPolicy::Random => Some("clients ask random nodes"),
+        RoutingPolicy::RoundRobin => Some("clients ask the nodes in turn"),
+        RoutingPolicy::TokenAware => Some("clients ask a key's first replica"),
+        RoutingPolicy::Primary => Some("clients write to the first node, and read from the others"),
+    };
+    let failover = client.failover.then_some("clients leave a node that fails");
+    let mut phrases = Vec::from_iter(route.into_iter().chain(failover).map(str::to_owned));
+    match client.retries {
+        0 => {}
+        1 => phrases.push("one retry after a failure".to_owned()),
+        retries => phrases.push(format!("up to {retries} retries after a failure")),
     }
     phrases
 }

@@ -1,11 +1,11 @@
 //! Describes a plan's store by what its strategies do with their options.
 
-use crate::Plan;
+use crate::{Plan, SimOptions};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::NodeId;
 use tidemark_replica::config::StrategyChoice;
-use tidemark_replica::replication::quorum::{Quorums, ReadSet};
+use tidemark_replica::replication::quorum::{CoordinatorPolicy, QuorumOptions, Quorums, ReadSet};
 use tidemark_replica::sites::Sites;
 use tidemark_stats::words::{counted, level, milliseconds};
 use tidemark_store_interface::system::OWN;
@@ -38,6 +38,7 @@ pub fn store(plan: &Plan) -> Vec<String> {
     parts.extend(unequal("weight", &plan.weights()));
     if plan.system.kind == OWN {
         parts.extend(replication(plan));
+        parts.extend(service_times(&plan.sim));
     }
     parts
 }
@@ -172,8 +173,39 @@ fn replication(plan: &Plan) -> Vec<String> {
         format!("W = {w}"),
         versioning,
     ];
+    phrases.extend(request_paths(&options));
     phrases.extend(further_waits(&options.quorums));
     phrases
+}
+
+/// A phrase for each option that changes which nodes a request passes. That can decide the result: if the same replica coordinates all
+/// requests for a key, no read is stale even with R = W = 1.
+fn request_paths(options: &QuorumOptions) -> impl Iterator<Item = String> {
+    let coordinator = match options.quorums.coordinator {
+        CoordinatorPolicy::Any => None,
+        CoordinatorPolicy::First => Some("a key's first replica coordinates"),
+        CoordinatorPolicy::Gateway => Some("gateways coordinate"),
+    };
+    let reads = match options.quorums.read_set {
+        ReadSet::All => None,
+        _ if options.speculates() => Some("reads ask R replicas (one more if those are slow)"),
+        ReadSet::Quorum | ReadSet::Digest | ReadSet::Speculative => {
+            Some("reads ask only R replicas")
+        }
+    };
+    coordinator.into_iter().chain(reads).map(str::to_owned)
+}
+
+/// How long simulated nodes are busy with a message; `None` if they take no time.
+fn service_times(options: &SimOptions) -> Option<String> {
+    let depends_on_message = !options.service_by_method.is_empty()
+        || options.service_per_key.is_some()
+        || options.service_per_kilobyte.is_some();
+    if depends_on_message {
+        return Some("simulated nodes take a time that depends on the message".to_owned());
+    }
+    let time = options.service.as_ref()?.in_words();
+    Some(format!("simulated nodes take {time} per message"))
 }
 
 /// A phrase for each option that makes a request wait for more than the first R or W answers, such as "reads need 2 of the key's own

@@ -20,6 +20,10 @@ impl Rule for Refuse {
         format!("refused with probability {}", self.probability)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are {}", self.about()))
+    }
+
     fn spares_responses(&self) -> Option<&'static str> {
         Some("a refused request gets no response")
     }

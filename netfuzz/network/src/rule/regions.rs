@@ -81,6 +81,10 @@ impl Rule for RegionDelays {
         self.about.clone()
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some("are delayed by the measured latency between their sites".to_owned())
+    }
+
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         !self.between(sender, receiver).is_zero()
     }

@@ -19,6 +19,13 @@ impl Rule for Reset {
         format!("calls reset with probability {}", self.probability)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!(
+            "have their calls reset with probability {}",
+            self.probability
+        ))
+    }
+
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         has_client(sender, receiver)
     }

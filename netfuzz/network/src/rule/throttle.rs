@@ -41,6 +41,13 @@ impl Rule for Throttle {
         )
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!(
+            "are limited to {} bytes a second, with a queue of {} bytes",
+            self.rate, self.queue
+        ))
+    }
+
     fn counts_bytes(&self) -> bool {
         true
     }

@@ -55,6 +55,13 @@ impl Rule for Wave {
         format!("delays cycle between 1 and {peak} times normal every {period}")
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        let Self { period, peak, .. } = self;
+        Some(format!(
+            "have delays that swing between 1 and {peak} times the usual, every {period}"
+        ))
+    }
+
     fn apply(
         &self,
         packet: &Packet,

@@ -83,11 +83,9 @@ impl ScheduledRule {
             first,
         } = &self.selector;
         let restrictions = [
-            methods.as_ref().map(|methods| methods.join(", ")),
-            direction.map(|direction| format!("{direction:?}s").to_lowercase()),
-            probability.map(|probability| format!("applies with probability {probability}")),
-            every.map(|n| format!("1 in {n}")),
-            first.map(|n| format!("the first {n}")),
+            probability.map(|probability| format!("each with probability {probability}")),
+            every.map(|n| format!("only 1 in {n}")),
+            first.map(|n| format!("only the first {n}")),
         ];
         let on_links = match links {
             LinkSelector::All => String::new(),
@@ -98,9 +96,27 @@ impl ScheduledRule {
             }
             LinkSelector::Listed(_) => format!(" on {}", self.links),
         };
+        let noun = direction.map_or_else(
+            || "messages".to_owned(),
+            |direction| format!("{direction:?}s").to_lowercase(),
+        );
+        let messages = match methods.as_deref() {
+            Some([others @ .., last]) if !others.is_empty() => {
+                format!("{} and {last} {noun}", others.join(", "))
+            }
+            Some([only]) => format!("{only} {noun}"),
+            Some(_) | None => noun,
+        };
         let effect = match self.rule.effect_on_messages() {
-            Some(effect) => format!("messages{on_links} {effect}"),
-            None => format!("{}{on_links}, {}", self.kind, self.rule.about()),
+            Some(effect) => format!("{messages}{on_links} {effect}"),
+            None if methods.is_none() && direction.is_none() => {
+                format!("{}{on_links}: {}", self.kind, self.rule.about())
+            }
+            None => format!(
+                "{} for {messages}{on_links}: {}",
+                self.kind,
+                self.rule.about()
+            ),
         };
         match &restrictions.into_iter().flatten().collect::<Vec<_>>()[..] {
             [] => effect,

@@ -5,7 +5,7 @@ use crate::cause::{Cause, RepairMechanism};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, Share};
 use crate::definition::{
-    Aggregation, Basis, Events, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
+    Aggregation, Basis, Events, Exemption, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
     OptionalMetric, STATISTICS, Statistic, Subject, TimelineExtent,
 };
 use tidemark_core::event::DetailLevel;
@@ -143,14 +143,17 @@ fn define_causes(catalog: &mut Catalog) {
     for cause in Cause::ALL {
         let name = format!("cause_{}", VariantName(&cause)).replace('-', "_");
         let label = format!("stale reads by cause: {}", cause.words());
-        catalog.add(Figure::new(
-            name.leak(),
-            label.leak(),
-            Subject::Reads,
-            Share,
-            SizeOf(STALE_READ),
-            CAUSES,
-        ));
+        catalog.add(
+            Figure::new(
+                name.leak(),
+                label.leak(),
+                Subject::Reads,
+                Share,
+                SizeOf(STALE_READ),
+                CAUSES,
+            )
+            .exempt(&[Exemption::NODE_REPORTS]),
+        );
     }
     for cure in RepairMechanism::ALL {
         let name = format!("cure_{}", VariantName(&cure)).replace('-', "_");

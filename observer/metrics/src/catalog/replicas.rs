@@ -50,14 +50,15 @@ const CONVERGENCE: [Figure<'static>; 8] = [
         .exempt(&[Exemption::NODE_REPORTS]),
     Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
         .exempt(&[Exemption::STATE_AT_END]),
-    Figure::new("converged_after_heal_s", "time to converge after the load", Subject::Replicas, Seconds, LowerIsBetter, AFTER_LOAD),
+    Figure::new("converged_after_heal_s", "time to converge after the load", Subject::Replicas, Seconds, LowerIsBetter, AFTER_LOAD)
+        .exempt(&[Exemption::CAN_BEGIN_LATER]),
     Figure::new("converged_after_partition_s", "time to converge after the partition", Subject::Replicas, Seconds, LowerIsBetter, AFTER_PARTITION)
         .exempt(&[Exemption::NODE_REPORTS])
         .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
     Figure::new("content_divergence_open", "content divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
-        .exempt(&[Exemption::STATE_AT_END]),
+        .exempt(&[Exemption::STATE_AT_END, Exemption::NODE_REPORTS]),
     Figure::new("order_divergence_open", "order divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS)
-        .exempt(&[Exemption::STATE_AT_END]),
+        .exempt(&[Exemption::STATE_AT_END, Exemption::NODE_REPORTS]),
     Figure::new(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Subject::Replicas, Share, LowerIsBetter, REMOTE_ARRIVALS)
         .exempt(&[Exemption::STATE_AT_END])
         .means("share of acknowledged writes that another site still lacks when the run ends, counted once for each other site"),

@@ -8,7 +8,8 @@ use super::evidence::Evidence;
 use super::write::{WriteAtNode, WriteTrace};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tidemark_core::id::NodeId;
+use tidemark_core::event::Operation;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::packed::PackedDuration;
 
 /// The pairs of nodes of which one has relayed a write to the other.
@@ -40,6 +41,34 @@ impl Evidence {
         write: &WriteTrace,
         asked: Duration,
     ) -> Option<Attribution> {
+        let (_, cause) = self.late_relay(node, write, asked)?;
+        Some(cause)
+    }
+
+    /// The relay at which the `cause` lies, if `node` answered `read` without `write` because its relay lacked that write too.
+    #[must_use]
+    pub fn relay_at_fault(
+        &self,
+        read: &Operation,
+        write: OperationId,
+        node: NodeId,
+        cause: &Attribution,
+    ) -> Option<NodeId> {
+        let write = self.writes.get(write)?;
+        let is_sent_directly =
+            |leg: &WriteAtNode| leg.to == node && leg.fate.is_some() && !leg.is_relayed;
+        let asked = self.lookup_time(read, node).unwrap_or(read.invoked);
+        let (relay, own_cause) = self.late_relay(node, write, asked)?;
+        (own_cause == *cause && !write.legs.iter().any(is_sent_directly)).then_some(relay)
+    }
+
+    /// The relay of `node`, and why it lacked `write` at the time `asked`.
+    fn late_relay(
+        &self,
+        node: NodeId,
+        write: &WriteTrace,
+        asked: Duration,
+    ) -> Option<(NodeId, Attribution)> {
         let mut direct = write.legs.iter().filter(|leg| !leg.is_relayed);
         let leg =
             direct.find(|leg| leg.fate.is_some() && self.relays.pairs.contains(&(leg.to, node)))?;
@@ -47,6 +76,7 @@ impl Evidence {
         if received.is_some_and(|received| received <= asked) {
             return None;
         }
-        self.under_way(leg.to, leg.fate.as_ref()?, received, asked)
+        let cause = self.under_way(leg.to, leg.fate.as_ref()?, received, asked)?;
+        Some((leg.to, cause))
     }
 }

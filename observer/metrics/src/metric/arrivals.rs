@@ -244,9 +244,12 @@ impl Metric for Arrivals {
         let remedy = "set the goal on `stale` or `fresh after`, or use --backend sim";
         let missing =
             MissingObservations::new(ObservationKind::Arrival, self.in_gaps, cause, remedy);
-        // With too many gaps, the figures come from the reads alone.
-        let is_lacking = self.in_gaps > 0 && !self.has_too_many_gaps();
-        Vec::from_iter(is_lacking.then(|| missing.because(ReasonKind::MissingEvents)))
+        let mut missing = missing.because(ReasonKind::MissingEvents);
+        // With too many gaps, the figures come from the few reads of about the right age, which need not have met the faults.
+        if self.has_too_many_gaps() {
+            missing.count = None;
+        }
+        Vec::from_iter((self.in_gaps > 0).then_some(missing))
     }
 }
 

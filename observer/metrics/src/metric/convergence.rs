@@ -29,6 +29,8 @@ pub(crate) struct Convergence {
     /// The first node whose contents at the end of the faults are unknown, because its first answer came more than `READ_WITHIN` later.
     /// Used only for a store whose contents the observer must learn by reading from each node.
     late_node: Option<NodeId>,
+    /// The time of the latest event. One that places a key has no time of its own.
+    now: Duration,
     /// When `diverged` last became empty.
     equal_since: Duration,
     /// The partitions that have not ended yet.
@@ -57,6 +59,7 @@ impl Metric for Convergence {
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         let was_diverged = !self.diverged.is_empty();
+        self.now = self.now.max(seen.event.at());
         self.end_partitions(seen.event.at());
         match seen.event {
             Event::Fault(span) if span.fault_type() == FaultType::Partition => {
@@ -87,7 +90,7 @@ impl Metric for Convergence {
             self.diverged_at_heal = self.diverged.len() as u64;
         }
         if was_diverged && self.diverged.is_empty() {
-            self.equal_since = seen.event.at();
+            self.equal_since = self.now;
         }
     }
 

@@ -73,6 +73,7 @@ impl Metric for Lifecycle {
         let Some(key) = seen.key else {
             return;
         };
+        self.overwritten.increments.observe(seen);
         if let Event::Returned(write) = seen.event
             && write.kind != OperationKind::Get
             && write.outcome == Outcome::Ok

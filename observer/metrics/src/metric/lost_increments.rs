@@ -57,7 +57,7 @@ const EXCESSES: &Basis = &Basis {
 };
 
 #[derive(Default)]
-struct LostIncrements {
+pub(super) struct LostIncrements {
     keys: BTreeMap<Bytes, IncrementCounts>,
     /// The number of acknowledgement times that are stored for all keys together.
     kept: usize,
@@ -130,6 +130,18 @@ impl Metric for LostIncrements {
 }
 
 impl LostIncrements {
+    /// The number of acknowledged increments that the last reads of their keys lack.
+    pub(super) fn count(&self) -> u64 {
+        let lost = |key: &IncrementCounts| {
+            let (_, total) = key.read?;
+            Some(
+                key.due
+                    .saturating_sub(u64::try_from(total).unwrap_or_default()),
+            )
+        };
+        self.keys.values().filter_map(lost).sum()
+    }
+
     /// Computes the share of increments that were counted wrongly, over all keys that were read. The callback `wrong` gets a key's counts
     /// and the total that its last read returned. It returns how many increments were wrong, and how many were checked.
     fn share(

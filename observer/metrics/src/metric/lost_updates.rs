@@ -10,6 +10,7 @@
 
 use super::RunContext;
 use super::lifecycle::{Lifecycle, example_names};
+use super::lost_increments::LostIncrements;
 use crate::judge::{ConflictModel, StalenessJudge};
 use crate::tally::whole_share;
 use tidemark_core::event::Operation;
@@ -35,30 +36,29 @@ pub(crate) fn lost_updates(
     ((rate.of > 0).then_some(rate), example_names(lost))
 }
 
-/// Counts the pairs of concurrent updates of which only one can have a lasting effect.
+/// Counts the updates that have no lasting effect, whether or not a read misses them.
 #[derive(Default)]
 pub(super) struct OverwrittenUpdates {
     /// The update of each key that was acknowledged last, by the key's number.
     latest: Vec<Option<OperationId>>,
-    count: u64,
+    /// The pairs of concurrent updates in a store that keeps only one of them.
+    pairs: u64,
+    /// The totals of counters show exactly how many increments were lost, in any store.
+    pub(super) increments: LostIncrements,
 }
 
 impl OverwrittenUpdates {
     /// Compares an acknowledged write with the update before it.
     pub(super) fn add(&mut self, write: &Operation, key: usize, judge: &StalenessJudge) {
-        // A client that increments a register takes the highest of its siblings, so there too only one increment survives. The store
-        // itself merges what it applies for the client, such as the increments of a counter.
-        let is_applied_by_store = write.context_from == Some(write.id);
-        let keeps_one = write.count.is_some()
-            || judge.view() == ConflictModel::OneValue && judge.is_update(write.id);
-        if is_applied_by_store || !keeps_one {
+        let is_increment = write.count.is_some();
+        if is_increment || judge.view() != ConflictModel::OneValue || !judge.is_update(write.id) {
             return;
         }
         if let Some(earlier) = grown(&mut self.latest, key).replace(write.id) {
             let is_known = judge.start_of_write(earlier).is_some();
             let are_ordered =
                 judge.supersedes(write.id, earlier) || judge.supersedes(earlier, write.id);
-            self.count += u64::from(is_known && !are_ordered);
+            self.pairs += u64::from(is_known && !are_ordered);
         }
     }
 
@@ -66,7 +66,7 @@ impl OverwrittenUpdates {
     pub(super) fn beyond(&self, counted: u64) -> Option<MissingObservations> {
         let cause = "the figure sees only the updates that the last read of their key missed, but concurrent updates replaced each other before";
         let remedy = "set the goal on `lost_increments`, with the workload `increments`";
-        let count = self.count.saturating_sub(counted);
+        let count = (self.pairs + self.increments.count()).saturating_sub(counted);
         (count > 0)
             .then(|| MissingObservations::new(ObservationKind::LostUpdate, count, cause, remedy))
     }

@@ -30,7 +30,7 @@ impl Block<'_> {
             Self::Paragraph(Tone::Answer, text) => format!("**{}**", literal(text.trim())),
             Self::Paragraph(Tone::Problem, text) => format!("> {}", literal(text)),
             Self::Paragraph(Tone::Plain | Tone::Note, text) => literal(text),
-            Self::List(items) => list(items),
+            Self::List(items) | Self::TableRemarks(items) => list(items),
             Self::Setup(rows) => {
                 let items = rows.iter().map(|row| {
                     let lines = Vec::from_iter(row.lines.iter().map(|line| literal(line)));
@@ -40,6 +40,18 @@ impl Block<'_> {
                 items.collect()
             }
             Self::Table(table) => table.literal_markdown(),
+            Self::MainFigures(rows) => {
+                let items = rows.iter().map(|row| {
+                    format!(
+                        "{}: {} {}",
+                        row.topic.label(),
+                        row.value,
+                        row.details.join("; ")
+                    )
+                });
+                list(&Vec::from_iter(items))
+            }
+            Self::Group { body, .. } => body.markdown(),
             Self::Link { text, path } => format!("[{}]({path})", literal(text)),
             Self::Command(command) => format!("```sh\n{command}\n```"),
             Self::Plot(plot) => format!("![{}](plots/{}.svg)", literal(plot.caption()), plot.name),

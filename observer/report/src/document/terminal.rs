@@ -1,6 +1,7 @@
 //! A document as lines for the terminal.
 
 use super::{Block, Document, Tone};
+use crate::main_figures::MainFigure;
 use crate::style::{BOLD, ColourMode, DIM, YELLOW, hanging};
 use crate::terminal::{block, claims, incidents, indented, wrapped};
 use tidemark_verdict::{ClaimEntry, Outcome, Verdict};
@@ -41,6 +42,12 @@ impl Block<'_> {
                 Vec::from_iter(rows.iter().flat_map(|row| row.terminal_lines(style)))
             }
             Self::Table(table) => indented(table, style),
+            Self::TableRemarks(remarks) => {
+                let lines = remarks.iter().flat_map(|remark| hanging(remark, 2));
+                lines.map(|line| format!("  {line}")).collect()
+            }
+            Self::MainFigures(rows) => figure_lines(rows, style),
+            Self::Group { body, .. } => body.lines(style),
             // These lines are never wrapped, so that they can be copied.
             Self::Link { text, path } => vec![format!("{text}: {path}")],
             Self::Command(command) => vec![command.clone()],
@@ -57,7 +64,7 @@ impl Block<'_> {
     /// True if no empty line stands between `previous` and this block.
     fn continues(&self, previous: &Self) -> bool {
         match (previous, self) {
-            (Self::Heading(_), _) => true,
+            (Self::Heading(_), _) | (_, Self::TableRemarks(_)) => true,
             (Self::Paragraph(above, _), Self::Paragraph(below, _)) if above == below => true,
             _ => previous.is_running_text() && self.is_running_text(),
         }
@@ -83,4 +90,29 @@ fn problems(verdict: &Verdict, most_lines: usize, style: ColourMode) -> Vec<Stri
     let mut parts = vec![incidents(verdict, style), open];
     parts.retain(|lines| !lines.is_empty());
     parts.join(&String::new())
+}
+
+/// The main figures in three columns: the name, the value and what it counts.
+fn figure_lines(rows: &[MainFigure], style: ColourMode) -> Vec<String> {
+    let widest = |text: fn(&MainFigure) -> &str| {
+        let widths = rows.iter().map(|row| text(row).chars().count());
+        widths.max().unwrap_or_default()
+    };
+    let label_width = widest(|row| row.topic.label());
+    let value_width = widest(|row| &row.value);
+    let indent = 2 + label_width + 2 + value_width + 2;
+
+    let mut lines = Vec::new();
+    for row in rows {
+        let colour = if row.is_alarming { YELLOW } else { BOLD };
+        let value = style.paint(colour, &format!("{:>value_width$}", row.value));
+        let mut details = row.details.iter().flat_map(|line| hanging(line, indent));
+        let first = details.next().unwrap_or_default();
+        lines.push(format!(
+            "  {:label_width$}  {value}  {first}",
+            row.topic.label()
+        ));
+        lines.extend(details.map(|line| format!("{:indent$}{line}", "")));
+    }
+    lines
 }

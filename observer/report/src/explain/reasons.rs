@@ -59,9 +59,12 @@ pub(super) fn explain_causes(
             Cause::Unmatched => "the recorded events do not show why",
             cause => cause.words(),
         };
+        let relay = subject.relays.get(node).map_or_else(String::new, |relay| {
+            format!(", which its relay {relay} lacked too")
+        });
         write!(
             text,
-            "\n{node} answered without {missed}: {cause}{fault}{repair}"
+            "\n{node} answered without {missed}{relay}: {cause}{fault}{repair}"
         )
         .expect("memory takes every write");
     }

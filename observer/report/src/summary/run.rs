@@ -1,14 +1,12 @@
 //! The summary of a single run for the terminal.
 
+use crate::document::{Block, Document, Tone};
 use crate::findings;
-use crate::main_figures::{MainFigure, main_figures_of_run};
-use crate::overview::RunOverview;
+use crate::overview::{Additions, RunOverview};
 use crate::pages::{nodes, sites};
-use crate::style::{BOLD, ColourMode, DIM, YELLOW, hanging};
-use crate::table::table;
-use crate::terminal::{
-    block, heading, incidents, indented, joined, open_claims, warnings, wrapped,
-};
+use crate::style::ColourMode;
+use crate::table::{Table, table};
+use crate::terminal::{block, heading, joined, wrapped};
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::measured::{Figures, PhaseFigures};
 use tidemark_stats::words::{milliseconds, none, seconds, share};
@@ -36,59 +34,35 @@ pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: Colour
         head.extend(wrapped(run.question, MAX_QUESTION_LINES));
     }
 
-    let mut problems = incidents(run.verdict, style);
-    problems.extend(warnings(&run.setup.warnings, style));
-    problems.extend(warnings(&findings::warnings(figures), style));
-    let mut notes = findings::notes(figures);
+    let mut tables = of_phases(figures);
+    tables.append(of_sites(figures));
+    tables.append(of_nodes(figures));
+    let mut opening = run.document(Additions {
+        after_figures: tables,
+        ..Additions::default()
+    });
     if run.verdict.claims().is_empty() && figures.whole.stale.count > 0 {
-        notes.push(NOTHING_REQUIRED.to_owned());
+        opening.say(Tone::Note, [NOTHING_REQUIRED]);
     }
-    let notes = notes.iter().chain(run.notes);
     joined([
         head,
-        run.setup.lines(style),
-        problems,
-        block(&open_claims(run.verdict, style)),
-        figure_lines(&main_figures_of_run(run), style),
-        of_phases(figures, style),
-        of_sites(figures, style),
-        of_nodes(figures, style),
-        notes.flat_map(|note| wrapped(note, usize::MAX)).collect(),
+        opening.lines(style),
         block(appendix),
         next_steps(run, state),
     ])
 }
 
-/// The main figures in three columns: the name, the value and what it counts.
-fn figure_lines(rows: &[MainFigure], style: ColourMode) -> Vec<String> {
-    let widest = |text: fn(&MainFigure) -> &str| {
-        let widths = rows.iter().map(|row| text(row).chars().count());
-        widths.max().unwrap_or_default()
-    };
-    let label_width = widest(|row| row.topic.label());
-    let value_width = widest(|row| &row.value);
-    let indent = 2 + label_width + 2 + value_width + 2;
-
-    let mut lines = Vec::new();
-    for row in rows {
-        let colour = if row.is_alarming { YELLOW } else { BOLD };
-        let value = style.paint(colour, &format!("{:>value_width$}", row.value));
-        let mut details = row.details.iter().flat_map(|line| hanging(line, indent));
-        let first = details.next().unwrap_or_default();
-        lines.push(format!(
-            "  {:label_width$}  {value}  {first}",
-            row.topic.label()
-        ));
-        lines.extend(details.map(|line| format!("{:indent$}{line}", "")));
-    }
-    lines
+/// A table that leaves `rest` further rows to the report.
+fn cut_table(table: Table, rest: usize) -> Document<'static> {
+    let remarks = Vec::from_iter((rest > 0).then(|| format!("… and {rest} more in the report")));
+    Document::from_iter([Block::Table(table), Block::TableRemarks(remarks)])
 }
 
 /// The table of phases, and of the spans that the plan has named. Empty if the whole run is one phase.
-fn of_phases(figures: &Figures, style: ColourMode) -> Vec<String> {
+fn of_phases(figures: &Figures) -> Document<'static> {
     let all: Vec<_> = figures.phases.iter().chain(&figures.windows).collect();
     if all.len() <= 1 {
-        return Vec::new();
+        return Document::default();
     }
     let (shown, rest) = all.split_at(all.len().min(MAX_PHASES));
     let heads = [
@@ -101,11 +75,7 @@ fn of_phases(figures: &Figures, style: ColourMode) -> Vec<String> {
         "read latency p99",
     ];
     let rows = shown.iter().map(|phase| phase_cells(figures, phase));
-    let mut lines = indented(&table(heads, rows), style);
-    if !rest.is_empty() {
-        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
-    }
-    lines
+    cut_table(table(heads, rows), rest.len())
 }
 
 fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 7] {
@@ -124,40 +94,28 @@ fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 7] {
 }
 
 /// The table of sites. Empty unless the run has several sites.
-fn of_sites(figures: &Figures, style: ColourMode) -> Vec<String> {
+fn of_sites(figures: &Figures) -> Document<'static> {
     let all = sites::names(figures);
     if all.is_empty() {
-        return Vec::new();
+        return Document::default();
     }
     let (shown, rest) = all.split_at(all.len().min(MAX_SITES));
-    let mut lines = indented(&sites::of_phase(figures, shown, None), style);
-    if !rest.is_empty() {
-        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
-    }
-    lines.extend(
-        sites::remote(figures)
-            .iter()
-            .flat_map(|text| hanging(text, 2))
-            .map(|line| format!("  {line}")),
-    );
-    lines
+    let mut document = cut_table(sites::of_phase(figures, shown, None), rest.len());
+    document.add(Block::TableRemarks(Vec::from_iter(sites::remote(figures))));
+    document
 }
 
 /// The table of an external store's nodes. If there are many, it shows those with the most failed requests.
-fn of_nodes(figures: &Figures, style: ColourMode) -> Vec<String> {
+fn of_nodes(figures: &Figures) -> Document<'static> {
     let mut all = figures.nodes_of_other_store();
     if all.is_empty() {
-        return Vec::new();
+        return Document::default();
     }
     if all.len() > MAX_NODES {
         all.sort_by_key(|node| std::cmp::Reverse(node.failed()));
     }
     let (shown, rest) = all.split_at(all.len().min(MAX_NODES));
-    let mut lines = indented(&nodes::requests(shown), style);
-    if !rest.is_empty() {
-        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
-    }
-    lines
+    cut_table(nodes::requests(shown), rest.len())
 }
 
 /// The lines that tell the user what to do next: the report's path, the command that repeats the run, and commands that explain a stale

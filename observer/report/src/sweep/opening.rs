@@ -9,11 +9,12 @@ use crate::setup::SetupRow;
 use crate::table::Table;
 use crate::terminal::TABLE_WIDTH;
 use crate::{latency, theory};
-use tidemark_metrics::catalog::multi_key;
+use tidemark_metrics::catalog::{LOST_WRITES, multi_key};
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::effects::{EffectTable, least_important, main_figures};
+use tidemark_sweep::words::{denominator, value};
 use tidemark_sweep::{SweepFigures, gaps, goal_tally, parity};
 
 /// The data for the first part of a sweep's report or summary, and the limits on its length.
@@ -224,7 +225,26 @@ impl<'a> Opening<'a> {
         let mut document = Document::default();
         document.say(Tone::Note, [sentences.join(" ")]);
         document.say(Tone::Plain, latency::most_failures(self.figures));
+        document.say(Tone::Problem, self.unshown_losses(cells, shown));
         document
+    }
+
+    /// Names the cell that has lost the most acknowledged writes, unless a table of these cells and the `shown` figures has that loss.
+    fn unshown_losses(&self, cells: &[usize], shown: &[FigureDefinition<'_>]) -> Option<String> {
+        let figure = FigureDefinition::named(LOST_WRITES)?;
+        let worst = self.figures.worst_cell(&figure)?;
+        let lost = self.figures.figure(worst, LOST_WRITES)?;
+        if lost.value <= Some(0.0) || shown.contains(&figure) && cells.contains(&worst) {
+            return None;
+        }
+        let share = value(lost) + &denominator(lost);
+        Some(match &self.figures.facts.cells[..] {
+            [_] => format!("Acknowledged writes were lost: {share}."),
+            all => format!(
+                "Acknowledged writes were lost, most in “{}”: {share}.",
+                all[worst].label
+            ),
+        })
     }
 
     /// Sentences on the sweep as a whole, which follow its table.

@@ -123,7 +123,7 @@ fn with_marks(first: &Setup, all: &[&Setup]) -> Setup {
         // If other cells only add to these phrases, none of them has a mark yet.
         if own.iter().all(is_fixed) && all.iter().any(|other| phrases(other).len() > own.len()) {
             match texts.last_mut() {
-                Some(last) => last.push_str(" (some cases add more)"),
+                Some(last) => last.push_str(", and more in some cases"),
                 None => texts.push(format!("none{VARIED}")),
             }
         }

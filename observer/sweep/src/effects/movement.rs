@@ -82,10 +82,27 @@ pub fn add_most_moved<'a>(sweep: &'a SweepFigures, shown: &mut Vec<FigureDefinit
         let mut alike = moved
             .iter()
             .filter(|other| other.figure.stem() == movement.figure.stem());
-        if shown.len() < most && !alike.any(|other| shown.contains(&other.figure)) {
+        let is_new = !alike.any(|other| shown.contains(&other.figure))
+            && !shown
+                .iter()
+                .any(|other| are_same(sweep, other, &movement.figure));
+        if shown.len() < most && is_new {
             shown.push(movement.figure);
         }
     }
+}
+
+/// True if two figures have the same value in every cell, as goodput and served load always do.
+fn are_same(
+    sweep: &SweepFigures,
+    one: &FigureDefinition<'_>,
+    other: &FigureDefinition<'_>,
+) -> bool {
+    let value = |cell, figure: &FigureDefinition<'_>| sweep.figure(cell, figure.name)?.value;
+    let mut cells = 0..sweep.facts.cells.len();
+    one.subject() == other.subject()
+        && one.unit == other.unit
+        && cells.all(|cell| value(cell, one) == value(cell, other))
 }
 
 /// The index of the figure to drop first if a table is too wide: the last if the plan has a `report` list, and otherwise the one that the

@@ -3,9 +3,9 @@
 //! The Python package shows everything from `<header>` to the first `</section>` in notebooks, except for `<figure>` and `<small>`.
 
 use super::RunDetails;
+use crate::document::{Block, Document};
 use crate::findings;
-use crate::main_figures::{MainFigure, main_figures_of_run};
-use crate::overview::RunOverview;
+use crate::overview::{Additions, RunOverview};
 use crate::pages::figure;
 use crate::plot::render_overview;
 use crate::replicas::MeasuredServers;
@@ -21,8 +21,15 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
     let figures = overview.figures;
     let plan = &figures.run.plan;
     let facts = findings::facts(figures, overview.manifest);
-    let rows = main_figures_of_run(overview);
-    let notes = findings::notes(figures);
+    let on_page = |markup| Document::from_iter([Block::only_on_page(markup)]);
+    let opening = overview.document(Additions {
+        // A measurement runs against existing servers, so describe those. The store in its plan is not the one that was measured.
+        setup: details.servers.map(load).map(Block::only_on_page),
+        problems: on_page(unconfirmed_predictions(figures)),
+        before_figures: details.servers.map(lag).map(on_page).unwrap_or_default(),
+        beside_figures: on_page(plot_over_time(figures, details)),
+        after_figures: Document::default(),
+    });
     html! {
         header {
             @if overview.question.is_empty() {
@@ -34,25 +41,7 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
             }
         }
         section.verdict {
-            // A measurement runs against existing servers, so describe those. The store in its plan is not the one that was measured.
-            @match details.servers {
-                Some(servers) => (load(servers)),
-                None => (overview.setup),
-            }
-            div.problems {
-                (overview.verdict.opening())
-                @for warning in &overview.setup.warnings { p.incident { (warning) } }
-                @for warning in findings::warnings(figures) { p.incident { (warning) } }
-                (unconfirmed_predictions(figures))
-            }
-            @if let Some(servers) = details.servers { (lag(servers)) }
-            @if !rows.is_empty() {
-                div.results {
-                    (table_of_figures(&rows))
-                    (plot_over_time(figures, details))
-                }
-            }
-            @for note in notes.iter().chain(overview.notes) { p.note { (note) } }
+            (opening)
             p.note.legend {
                 "Square brackets hold a " (linked("95% confidence interval")) "."
                 small { " A term with a dotted line links to its definition." }
@@ -73,21 +62,6 @@ pub(super) fn of_lag(question: &str, verdict: &Verdict, servers: &MeasuredServer
             (load(servers))
             div.problems { (verdict.opening()) }
             (lag(servers))
-        }
-    }
-}
-
-/// The main figures in three columns: the name, the value and what it counts.
-fn table_of_figures(rows: &[MainFigure]) -> Markup {
-    html! {
-        table.figures aria-label="The main figures" {
-            @for row in rows {
-                tr.alarming[row.is_alarming] {
-                    th scope="row" { (linked(row.topic.label())) }
-                    td.value { (row.value) }
-                    td { @for line in &row.details { div { (linked(line)) } } }
-                }
-            }
         }
     }
 }
