@@ -172,10 +172,11 @@ impl Simulation {
                 incidents.push(Incident::UnusedServiceTime { method });
             }
         }
-        for unused in self.world.network.unused_rules() {
+        for (kind, unused) in self.world.network.unused_rules() {
             incidents.push(Incident::UnusedRule {
                 rule: unused.name.to_owned(),
                 effect: unused.effect,
+                is_disturbance: !KINDS_OF_LINK_SPEED.contains(&kind),
             });
         }
         incidents.extend(self.world.idle_slowdowns());
@@ -263,6 +264,9 @@ pub struct EventCount {
     /// The number of simulator events handled: arrivals of messages, alarms, and steps of the plan.
     pub happenings: u64,
 }
+
+/// The kinds of network rule that only say how fast a link is.
+const KINDS_OF_LINK_SPEED: [&str; 5] = ["latency", "regions", "round-trip", "throttle", "tcp"];
 
 /// Fails if the workload's initial values do not fit into the free memory. Otherwise the system might kill other programs to make room.
 pub fn check_memory(plan: &Plan) -> anyhow::Result<()> {

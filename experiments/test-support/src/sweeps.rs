@@ -41,6 +41,7 @@ pub fn samples() -> RunsByCell {
             let values = [
                 ("stale", stale),
                 ("availability", available),
+                ("reads_available", available),
                 ("lost_writes", 0.0),
             ];
             (

@@ -30,3 +30,29 @@ fn a_slowed_node_misses_deadlines_and_then_answers_again() {
         (after > 0.95).then_some(()).ok_or(said)
     });
 }
+
+/// If this fails, a pause or a crash spares a slow process, or ends its slowdown.
+#[test]
+fn a_slow_process_can_be_paused_and_killed() {
+    let bench = Workbench::with_plan(
+        "duration = '4s'
+        settle = '500ms'
+        cluster.nodes = 3
+        client.rate = 20
+        fault = [
+            { at = '1s', for = '2500ms', slow = { node = 'n1', factor = 2 } },
+            { at = '1500ms', for = '300ms', pause = 'n1' },
+            { at = '2s', crash = 'n1', restart_after = '200ms' },
+        ]",
+    );
+    let said = bench.says("run plan.toml --backend real", 0);
+    let events = bench.table("events.csv").into_iter();
+    let of_n1 = events.filter(|row| row["event"] == "machine" && row["node"] == "n1");
+    let changes = Vec::from_iter(of_n1.map(|row| row["word"].clone()));
+    for change in ["slowed", "paused", "resumed", "crashed", "speed-mended"] {
+        assert!(
+            changes.iter().any(|made| made == change),
+            "{change} in {changes:?}: {said}"
+        );
+    }
+}

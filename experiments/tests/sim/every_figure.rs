@@ -38,7 +38,7 @@ fn a_goal_on_any_figure_needs_the_load_to_meet_the_fault_in_lean_and_full_runs()
     std::fs::write(&trace, format!("time,operation,key\n{rows}")).unwrap();
     let trace = format!("workload={{ kind = 'trace', file = {trace:?}, time_unit = 'ms' }}");
 
-    let workloads: [(&str, &[&str]); 9] = [
+    let workloads: [(&str, &[&str]); 10] = [
         (
             "open loop",
             &["workload.deletes=0.15", "cluster.sites=['eu', 'us']"],
@@ -72,6 +72,10 @@ fn a_goal_on_any_figure_needs_the_load_to_meet_the_fault_in_lean_and_full_runs()
         (
             "several keys",
             &["workload.keys_per_read=2", "workload.keys_per_write=2"],
+        ),
+        (
+            "increments",
+            &["workload={ kind = 'increments', keys = 5, by = 'register', quiet = '100ms' }"],
         ),
         (
             "scans",

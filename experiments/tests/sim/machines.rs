@@ -383,7 +383,14 @@ fn the_report_counts_the_machines_that_were_struck_and_sees_what_a_power_loss_to
         .collect();
     assert_eq!(
         names,
-        ["quiet", "naps", "after naps", "blackout", "after blackout"]
+        [
+            "quiet",
+            "naps",
+            "between faults",
+            "after naps",
+            "blackout",
+            "after blackout"
+        ]
     );
 }
 

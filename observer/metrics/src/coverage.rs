@@ -14,7 +14,6 @@ mod read_evidence;
 pub(crate) mod run;
 mod scope;
 mod timeouts;
-pub(crate) mod unfinished;
 
 use crate::replica_contents::restarted;
 use std::collections::BTreeMap;

@@ -38,6 +38,7 @@ pub mod rows;
 mod site;
 pub mod tally;
 pub mod timeline;
+mod unfinished;
 
 // The test fixtures refer to this crate by its name. Its unit tests compile them again, because they need its own types.
 #[cfg(test)]

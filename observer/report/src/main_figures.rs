@@ -10,7 +10,6 @@ mod upkeep;
 
 pub(crate) use causes::{anomaly_cause, failure_cause, stale_read_cause};
 
-use crate::overview::RunOverview;
 use tidemark_metrics::measured::{Figures, LEFT_OUT};
 use tidemark_metrics::oracle::RUNNING;
 
@@ -106,12 +105,12 @@ impl MainFigure {
 }
 
 /// The rows of a run's table of [`main_figures`]. If the clients run in a closed loop, a row for the throughput comes first.
-pub(crate) fn main_figures_of_run(run: RunOverview<'_>) -> Vec<MainFigure> {
+pub(crate) fn main_figures_of_run(figures: &Figures, is_closed_loop: bool) -> Vec<MainFigure> {
     let mut rows = Vec::new();
-    if run.setup.is_closed_loop {
-        rows.extend(service::throughput(run.figures));
+    if is_closed_loop {
+        rows.extend(service::throughput(figures));
     }
-    rows.extend(main_figures(run.figures));
+    rows.extend(main_figures(figures));
     rows
 }
 

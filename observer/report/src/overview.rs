@@ -58,7 +58,7 @@ impl<'a> RunOverview<'a> {
             },
         ]);
         document.append(additions.before_figures);
-        let rows = main_figures_of_run(self);
+        let rows = main_figures_of_run(self.figures, self.setup.is_closed_loop);
         if !rows.is_empty() {
             let mut body = Document::from_iter([Block::MainFigures(rows)]);
             body.append(additions.beside_figures);

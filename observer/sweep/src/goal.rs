@@ -97,17 +97,20 @@ pub fn worst_case(
     })
 }
 
-/// The best value that a percentile can have if `missing` observations are added to the `observed` ones, and are smaller than all of them.
-/// Returns `None` if the percentile could be one of the missing observations.
+/// The best value that a percentile of the `observed` values can have if a number of `unfinished` observations turn out to be smaller
+/// than all of them. Of these, `added` are not among the observed ones yet, and the others are their largest.
+///
+/// Returns `None` if the percentile could be one of the unfinished observations.
 #[must_use]
 pub fn best_case(
     figure: &FigureDefinition<'_>,
     observed: u64,
-    missing: u64,
+    unfinished: u64,
+    added: u64,
     runs: &BTreeMap<u64, RunSummary>,
 ) -> Option<Estimate> {
     let percentile =
-        (figure.percentile()? * (observed + missing) as f64 - missing as f64) / observed as f64;
+        (figure.percentile()? * (observed + added) as f64 - unfinished as f64) / observed as f64;
     if observed == 0 || percentile <= 0.0 {
         return None;
     }

@@ -1,7 +1,8 @@
-//! The writes that another store has lost, and the faults that are named with them.
+//! The writes that a store has lost, and the faults that are named with them.
 
 use crate::script::Script;
 use tidemark_core::event::DetailLevel;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_metrics::observe::{RunFacts, RunResults, observe};
 
@@ -58,6 +59,40 @@ fn the_time_to_converge_is_unknown_if_a_node_answers_late() {
         assert_eq!(results.figures.convergence.known().is_some(), is_known);
         let last_reads = results.figures.last_reads().unwrap();
         assert_eq!(last_reads.known().unwrap().diverged, 0);
+    }
+}
+
+/// If this fails, a goal on lost writes is met although the replicas ignored an acknowledged write, which a later one then replaced.
+#[test]
+fn a_write_that_never_won_is_doubtful_even_without_a_fault() {
+    for (arrival, doubtful) in [("", 1), ("stored 25 n1 x c2.1 Put 2 c2.1", 0)] {
+        let script = Script::parse(&format!(
+            "started 0
+            c1.1 put x 0..10 on n1
+            stored 5 n1 x c1.1 Put 1 c1.1
+            c2.1 put x 20..30 on n1
+            {arrival}
+            c1.2 put x 40..50 on n1
+            stored 45 n1 x c1.2 Put 3 c1.2
+            healed 100
+            ended 200"
+        ));
+        let facts = RunFacts {
+            detail: DetailLevel::Arrivals,
+            view: ConflictModel::OneValue,
+            ..RunFacts::default()
+        };
+        let figures = observe(&facts, script.events).figures;
+        assert_eq!(figures.lost_writes.known().unwrap().lost.count, 0);
+        let lost_writes = FigureDefinition::named("lost_writes").unwrap();
+        let missing = lost_writes.missing_observations(figures.coverage.as_ref().unwrap());
+        assert_eq!(
+            missing
+                .iter()
+                .filter_map(|missing| missing.count)
+                .sum::<u64>(),
+            doubtful
+        );
     }
 }
 

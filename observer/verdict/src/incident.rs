@@ -137,6 +137,8 @@ pub enum Incident {
         rule: String,
         /// What the rule does, and to which messages.
         effect: String,
+        /// True if the rule would lose or disturb messages, and false if it only describes how fast a link is.
+        is_disturbance: bool,
     },
     /// The plan has collections whose keys no operation used.
     UntouchedCollections {
@@ -196,8 +198,10 @@ impl Incident {
                 let is_figure = matches!(property, ClaimKind::Bound);
                 (is_figure, is_figure)
             }
-            // The name may be right: a sweep can share service times and rules among protocols with different messages.
-            Self::UnusedServiceTime { .. } | Self::UnusedRule { .. } => (false, false),
+            // The name may be right: a sweep can share service times among protocols with different messages.
+            Self::UnusedServiceTime { .. } => (false, false),
+            // A link that nobody uses may have any speed. But a run without the planned disturbance has not tested what the plan asks.
+            Self::UnusedRule { is_disturbance, .. } => (*is_disturbance, false),
             // The fault did strike at least once, so the claims were tested under it.
             Self::SkippedOccurrences { .. } | Self::SparedNodes { .. } => (false, false),
             // A claim is about the keys that the load uses. A preset may define collections for other purposes.
@@ -321,7 +325,7 @@ impl Incident {
                 ),
                 remedy.as_str(),
             ),
-            Self::UnusedRule { rule, effect } => (
+            Self::UnusedRule { rule, effect, .. } => (
                 ReasonKind::NoOpportunity,
                 format!("no message matched the network rule “{rule}”, which says that {effect}"),
                 "check its `links` and `methods`",

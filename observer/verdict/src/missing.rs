@@ -116,8 +116,12 @@ pub enum ObservationKind {
     Outage,
     /// Whether a read was fresh.
     ReadFreshness,
+    /// A stale read that checked a counter after the load. It is not load, so the figures about reads leave it out.
+    StaleClosingRead,
     /// When a write became readable, going by when it arrived at the replicas.
     Arrival,
+    /// The same for a write that was still on its way at the end. The figures count it with an infinite time.
+    OpenArrival,
     /// Whether the store has kept an acknowledged write.
     WriteSurvival,
     /// The result of the run's last read of a key. It tells whether an acknowledged write of that key was lost.
@@ -136,6 +140,8 @@ pub enum ObservationKind {
     OrderDivergence,
     /// How long a write took to reach this many replicas.
     ReplicationLag(u64),
+    /// How long a write took to reach another site. Until it does, the figure counts it with an infinite time.
+    RemoteArrival,
     /// How long a node took to detect a crash.
     CrashDetection,
     /// How long a read of several keys took.

@@ -49,8 +49,13 @@ pub fn load(plan: &Plan) -> Vec<String> {
         let mean = rate_of(rates.arrivals(length_s) / length_s);
         rate = format!("{} to {rate} (mean: {mean})", rate_of(lowest));
     }
+    let operations = if rate == "1" {
+        "operation"
+    } else {
+        "operations"
+    };
     vec![
-        format!("{rate} operations a second"),
+        format!("{rate} {operations} a second"),
         format!("from {clients}"),
         span,
     ]

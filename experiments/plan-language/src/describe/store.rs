@@ -149,6 +149,7 @@ fn replication(plan: &Plan) -> Vec<String> {
     let strategy = match kind {
         "strict" | "sloppy" => format!("{kind} quorum"),
         "raft" => "Raft".to_owned(),
+        "harpoon" => "Harpoon".to_owned(),
         "python" => "a protocol in Python".to_owned(),
         _ => format!("“{kind}” replication"),
     };

@@ -89,17 +89,19 @@ impl Network {
         })
     }
 
-    /// Describes the permanent rules that select none of the lanes which have been used so far.
+    /// Describes the permanent rules that select none of the lanes which have been used so far, each with its kind, like `loss`.
     #[doc(hidden)]
     #[must_use]
-    pub fn unused_rules(&self) -> Vec<RuleSummary<'_>> {
+    pub fn unused_rules(&self) -> Vec<(&'static str, RuleSummary<'_>)> {
         let is_used = |index: usize| {
             let mut rules = self.lanes.iter().flat_map(|lane| &lane.rules);
             rules.any(|rule| rule.rule_index == index)
         };
         let summaries = self.summaries().enumerate();
         let unused = summaries.filter(|(index, rule)| rule.period.is_none() && !is_used(*index));
-        unused.map(|(_, rule)| rule).collect()
+        unused
+            .map(|(index, rule)| (self.rules[index].kind, rule))
+            .collect()
     }
 
     /// Returns the sides into which faults split the cluster, each with the name of its fault.

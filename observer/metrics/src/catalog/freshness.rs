@@ -236,7 +236,10 @@ const NOT_LINEARIZABLE: Flaw = Flaw {
 pub(crate) const JUDGED_READS: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::ReadFreshness],
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::StaleClosingRead,
+    ],
 };
 /// The basis of figures computed from all reads that got an answer, whether fresh or stale.
 const ANSWERED_READS: &Basis = &Basis {
@@ -259,7 +262,7 @@ const RETURNED_WRITES: &Basis = &Basis {
 const AGES_OF_READS: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::operations_for(OptionalMetric::Freshness),
-    missing: &[ObservationKind::ReadFreshness],
+    missing: JUDGED_READS.missing,
 };
 /// Declares that a figure is computed from the times at which writes and reads arrived at the replicas. If a run did not record those
 /// times, the figure is estimated from `AGES_OF_READS`.
@@ -270,12 +273,16 @@ const ARRIVAL_TIMES: &Basis = &Basis {
         exact: DetailLevel::All,
         metric: Some(OptionalMetric::Freshness),
     },
-    missing: &[ObservationKind::ReadFreshness, ObservationKind::Arrival],
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::Arrival,
+        ObservationKind::OpenArrival,
+    ],
 };
 const SESSIONS: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::operations_for(OptionalMetric::Sessions),
-    missing: &[ObservationKind::ReadFreshness],
+    missing: JUDGED_READS.missing,
 };
 const ATOMICITY: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,

@@ -95,7 +95,7 @@ const MECHANISMS: [(&str, &str); 4] = [
 ];
 
 #[rustfmt::skip]
-const REMOTE_VISIBILITY: Figure<'static> = Figure::new(REMOTE_VISIBLE, "remote visibility", Subject::Visibility, Milliseconds, LowerIsBetter, REMOTE_ARRIVALS)
+const REMOTE_VISIBILITY: Figure<'static> = Figure::new(REMOTE_VISIBLE, "remote visibility", Subject::Visibility, Milliseconds, LowerIsBetter, REMOTE_ARRIVAL_TIMES)
     .means("time from a write's acknowledgement until a replica in another site holds it or a newer write; no value if too many writes never get there");
 
 #[rustfmt::skip]
@@ -171,6 +171,11 @@ const LAGS: &Basis = &Basis {
 };
 /// The basis of figures about when writes reached other sites. A write that never arrives counts as infinitely late, not as a missing
 /// observation.
+const REMOTE_ARRIVAL_TIMES: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::ARRIVALS,
+    missing: &[ObservationKind::RemoteArrival],
+};
 const REMOTE_ARRIVALS: &Basis = &Basis {
     evidence: Chance::AcknowledgedWrite,
     events: Events::ARRIVALS,

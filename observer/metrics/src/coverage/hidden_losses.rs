@@ -4,6 +4,7 @@
 //! replaces a lost one just as it replaces a kept one, so the figure cannot see that loss. There are two ways to find it all the same:
 //!
 //! - Tidemark's own nodes report what they hold. A write is *doubtful* if no node held it when a later one was stored.
+//!   Without a fault, that counts only if the replicas ignored the write, because an earlier one had a higher timestamp.
 //! - Other stores show only their answers; see [`ReadEvidence`].
 //!
 //! A store that keeps siblings hides no loss, because only a write that has read another can replace it.
@@ -12,11 +13,14 @@ use super::destroys_data;
 use super::read_evidence::{DoubtfulWrite, ReadEvidence, faults_between};
 use crate::judge::{ConflictModel, LostWrite};
 use crate::measured::StoreTraits;
+use crate::metric::never_won::is_kept_out_by_older_write;
 use crate::metric::{ObservedEvent, RunContext};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, FaultType, Operation, StoreEvent};
+use tidemark_core::event::{
+    Event, FaultSpan, FaultType, Operation, OperationKind, Outcome, StoreEvent,
+};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
 use tidemark_verdict::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
@@ -49,12 +53,16 @@ impl HiddenLosses {
         if !is_built_in {
             self.reads.observe(seen);
         }
-        if self.is_foreign() || seen.phases.spans().is_empty() {
+        if self.is_foreign() {
             return;
         }
+        let has_faults = !seen.phases.spans().is_empty();
         match seen.event {
             Event::Stored(stored) => self.on_stored(seen, stored),
-            Event::Returned(read) if !seen.judge.missed().is_empty() => {
+            Event::Returned(write) if write.kind == OperationKind::Put => {
+                self.note_if_ignored(seen, write)
+            }
+            Event::Returned(read) if has_faults && !seen.judge.missed().is_empty() => {
                 self.on_stale_read(seen, read);
             }
             _ => {}
@@ -122,7 +130,7 @@ impl HiddenLosses {
             self.unheld.remove(version);
         }
         // A restarted node lists what it holds, which replaces nothing.
-        if stored.method == Method::FetchReply {
+        if stored.method == Method::FetchReply || seen.phases.spans().is_empty() {
             return;
         }
 
@@ -136,6 +144,18 @@ impl HiddenLosses {
             if new_writes.any(|new| seen.judge.precedes(lost.write, *new) == Some(true)) {
                 self.note_unheld(seen, &lost, &stored.key, stored.at);
             }
+        }
+    }
+
+    /// Notes an acknowledged write that no node holds, because it has lost against an earlier one.
+    fn note_if_ignored(&mut self, seen: &ObservedEvent<'_>, write: &Operation) {
+        if write.outcome == Outcome::Ok
+            && is_kept_out_by_older_write(seen, write)
+            && !seen.holdings.surviving(&write.key).contains(&write.id)
+        {
+            let fault = faults_between(seen, write.invoked, write.returned).next_back();
+            self.unheld
+                .insert(write.id, DoubtfulWrite::new(write.id, &write.key, fault));
         }
     }
 
@@ -172,7 +192,7 @@ impl HiddenLosses {
     ) -> Option<&mut DoubtfulWrite> {
         let fault = faults_between(seen, lost.begun, now).next_back()?;
         let entry = self.unheld.entry(lost.write);
-        Some(entry.or_insert_with(|| DoubtfulWrite::new(lost.write, key, fault)))
+        Some(entry.or_insert_with(|| DoubtfulWrite::new(lost.write, key, Some(fault))))
     }
 }
 
@@ -200,14 +220,18 @@ impl FinalOutcome {
 fn describe(example: &DoubtfulWrite, count: u64) -> MissingObservations {
     let DoubtfulWrite { id, fault, .. } = example;
     let key = String::from_utf8_lossy(&example.key);
+    let when = match fault {
+        Some(fault) => format!("after “{fault}”"),
+        None => "because earlier writes had higher timestamps".to_owned(),
+    };
     let (cause, value) = if example.is_proved {
         let cause = format!(
-            "after “{fault}”, reads show that writes such as {id} of {key} were gone before later writes replaced them"
+            "{when}, reads show that writes such as {id} of {key} were gone before later writes replaced them"
         );
         (cause, MissingValue::Lost)
     } else {
         let cause = format!(
-            "after “{fault}”, writes such as {id} of {key} may have been gone, and a later write hides a loss"
+            "{when}, writes such as {id} of {key} may have been gone, and a later write hides a loss"
         );
         (cause, MissingValue::Unknown)
     };

@@ -41,8 +41,8 @@ pub(super) struct DoubtfulWrite {
     pub(super) id: OperationId,
     pub(super) key: Bytes,
     pub(super) is_delete: bool,
-    /// The name of the fault that may have destroyed the write.
-    pub(super) fault: String,
+    /// The name of the fault that may have destroyed the write. `None` if no fault was in force, and the write lost against an earlier one.
+    pub(super) fault: Option<String>,
     /// True if the write is known to have been lost.
     pub(super) is_proved: bool,
     /// The older writes of the same key that were missing together with this write.
@@ -265,12 +265,12 @@ impl ReadEvidence {
 }
 
 impl DoubtfulWrite {
-    pub(super) fn new(id: OperationId, key: &Bytes, fault: &FaultSpan) -> Self {
+    pub(super) fn new(id: OperationId, key: &Bytes, fault: Option<&FaultSpan>) -> Self {
         Self {
             id,
             key: key.clone(),
             is_delete: false,
-            fault: fault.name.clone(),
+            fault: fault.map(|fault| fault.name.clone()),
             is_proved: false,
             earlier_writes: Vec::new(),
         }
@@ -282,7 +282,7 @@ impl MissedWrite {
         Self {
             write: DoubtfulWrite {
                 is_delete: latest.is_delete,
-                ..DoubtfulWrite::new(latest.id, &latest.key, fault)
+                ..DoubtfulWrite::new(latest.id, &latest.key, Some(fault))
             },
             is_doubtful: false,
             lacking: BTreeSet::new(),

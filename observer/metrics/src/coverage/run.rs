@@ -7,7 +7,6 @@ use super::hidden_losses::HiddenLosses;
 use super::load_periods::LoadPeriods;
 use super::scope::{RunParts, Scope};
 use super::timeouts::Timeouts;
-use super::unfinished::RAISE_SETTLE;
 use crate::collections::{Collection, appends, collection_of};
 use crate::facts::RunFacts;
 use crate::judge::ConflictModel;
@@ -15,6 +14,7 @@ use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::multi_key::{Finding, ReadAnomaly};
 use crate::phases::Window;
 use crate::site::Sites;
+use crate::unfinished::RAISE_SETTLE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{
@@ -58,6 +58,7 @@ pub(crate) struct RunCoverage {
     failures: u64,
     /// The number of operations that failed only because the run ended while they were open.
     cut_off_operations: u64,
+    stale_closing_reads: u64,
 }
 
 /// When a client's operations last succeeded, and whether they have failed since. The time of an operation is its intended start.
@@ -121,6 +122,7 @@ impl Metric for RunCoverage {
         coverage.missing.extend(lacking_node(run));
         coverage.missing.extend(self.unchecked_keys(run));
         coverage.missing.extend(self.open_outages());
+        coverage.missing.extend(self.stale_closing_reads());
         let parts = RunParts {
             phases: run.course,
             windows: &self.windows,
@@ -168,6 +170,8 @@ impl RunCoverage {
     fn on_return(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
         if seen.is_closing_read {
             self.load.add_closing_read(operation);
+            let is_stale = operation.is_replica_read() && !seen.judge.missed().is_empty();
+            self.stale_closing_reads += u64::from(is_stale);
         } else if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
             self.note_service(operation);
         }
@@ -359,6 +363,16 @@ impl RunCoverage {
             all.push(missing.with_value(MissingValue::AtLeast(length)));
         }
         all
+    }
+
+    fn stale_closing_reads(&self) -> Option<MissingObservations> {
+        let missing = MissingObservations::new(
+            ObservationKind::StaleClosingRead,
+            self.stale_closing_reads,
+            "reads of the counters after the load were stale, and the figure covers only the load",
+            "set a goal on `lost_increments`, which is computed from those reads",
+        );
+        (self.stale_closing_reads > 0).then(|| missing.in_phases(Vec::new()))
     }
 
     fn unread_node(&self) -> Option<MissingObservations> {

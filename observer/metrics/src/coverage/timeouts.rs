@@ -21,8 +21,9 @@ pub(super) struct Timeouts {
 struct TimeoutGroup {
     kind: OperationKind,
     is_multi_key: bool,
-    /// True for reads that were to be followed by a write. That write was never sent, so its latency is missing too.
-    precedes_write: bool,
+    /// For reads that were to be followed by a write: the part of the run in which they gave up. The write was never sent, so its latency
+    /// is missing too, and it might have begun as late as that.
+    write_scope: Option<Scope>,
     /// True if the operations were still waiting for an answer when the run ended, and false if they reached their own timeout.
     is_cut_off: bool,
     scope: Scope,
@@ -49,7 +50,8 @@ impl Timeouts {
         let group = TimeoutGroup {
             kind: operation.kind,
             is_multi_key: operation.part_of.is_some(),
-            precedes_write: operation.purpose == Purpose::ReadFirst,
+            write_scope: Scope::of(operation.id.issuer(), operation.returned, parts)
+                .filter(|_| operation.purpose == Purpose::ReadFirst),
             is_cut_off: operation.status_code() == OperationStatus::Cancelled,
             scope,
             magnitude: wait.as_millis().checked_ilog2(),
@@ -88,38 +90,43 @@ impl Timeouts {
                 ("timed out", LONGER_TIMEOUT)
             };
             let wait = MissingValue::AtLeast(count.shortest_wait);
-            let mut add = |kind, operations: String, value| {
+            let entry = |kind, operations: &str, value| {
                 let cause = format!("{operations} {fate}");
                 let mut missing = MissingObservations::new(kind, count.operations, cause, remedy)
                     .with_value(value);
                 if group.is_cut_off {
                     missing = missing.unfinished();
                 }
-                all.push(group.scope.limit(missing, parts, run));
+                group.scope.limit(missing, parts, run)
             };
-            add(
+            let scopes = [&group.scope].into_iter().chain(&group.write_scope);
+            let phases_with_write =
+                Vec::from_iter(scopes.flat_map(|scope| scope.phase_names(parts, run)));
+            all.push(entry(
                 kind,
-                format!("the figure leaves out the {nouns} that"),
+                &format!("the figure leaves out the {nouns} that"),
                 wait,
-            );
-            if group.precedes_write {
+            ));
+            if group.write_scope.is_some() {
                 let kind = if group.is_multi_key {
                     ObservationKind::MultiKeyWriteLatency
                 } else {
                     ObservationKind::WriteLatency
                 };
-                add(
+                let writes = entry(
                     kind,
-                    "the figure leaves out the writes whose first reads".to_owned(),
+                    "the figure leaves out the writes whose first reads",
                     wait,
                 );
+                all.push(writes.in_phases(phases_with_write.clone()));
             }
             if group.is_cut_off {
-                add(
+                let open = entry(
                     ObservationKind::OpenOperation,
-                    "some operations".to_owned(),
+                    "some operations",
                     MissingValue::Unknown,
                 );
+                all.push(open.in_phases(phases_with_write));
             }
         }
         all

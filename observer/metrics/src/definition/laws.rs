@@ -36,8 +36,8 @@ impl Exemption {
         reason: "the figure covers every message that arrives before the run ends, also those after the load",
     };
     pub(crate) const CAN_BEGIN_LATER: Self = Self {
-        laws: &[Law::SettlingKeepsPass],
-        reason: "a late message, a repair or the expiry of a hint can cause a new case after the load",
+        laws: &[Law::SettlingKeepsPass, Law::SettlingKeepsMiss],
+        reason: "a late message, a repair or the expiry of a hint can cause a new case after the load, which can move a mean either way",
     };
     pub(crate) const NODE_REPORTS: Self = Self {
         laws: &[Law::KillKeepsMiss],

@@ -17,6 +17,7 @@ use super::{Metric, ObservedEvent, RunContext};
 use crate::judge::Verdict;
 use crate::measured::{Arrivals as Figures, MaybeMeasured};
 use crate::tally::{BlockCounts, whole_share};
+use crate::unfinished::{RAISE_SETTLE, unfinished};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -239,7 +240,7 @@ impl Metric for Arrivals {
         (MaybeMeasured::Known(figures), t_visibility)
     }
 
-    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
         let cause = "a gap in the history, as from a killed node, hides when some writes arrived";
         let remedy = "set the goal on `stale` or `fresh after`, or use --backend sim";
         let missing =
@@ -249,7 +250,15 @@ impl Metric for Arrivals {
         if self.has_too_many_gaps() {
             missing.count = None;
         }
-        Vec::from_iter((self.in_gaps > 0).then_some(missing))
+        let open = self.open.values().filter(|pair| pair.t_star.is_none());
+        let mut all = unfinished(
+            ObservationKind::OpenArrival,
+            open.map(|pair| pair.least_t_star(run.end)),
+            "some writes had not reached their replicas at the end",
+            RAISE_SETTLE,
+        );
+        all.extend((self.in_gaps > 0).then_some(missing));
+        all
     }
 }
 
@@ -460,6 +469,12 @@ impl WriteReadPair {
     /// True if the result is final: no further arrival of the write at a replica could let an earlier read be fresh.
     fn is_closed(&self) -> bool {
         self.awaited.is_empty() || self.t_star == Some(Duration::ZERO)
+    }
+
+    /// The lowest t* that an arrival after `now` could still give.
+    fn least_t_star(&self, now: Duration) -> Duration {
+        let longest_leg = self.awaited.iter().map(|(_, leg)| leg.time()).max();
+        now.saturating_sub(self.complete + longest_leg.unwrap_or_default())
     }
 
     fn t_star(&self) -> TStar {

@@ -5,9 +5,9 @@
 //! may have taken the rest.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::coverage::unfinished::unfinished;
 use crate::measured::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
 use crate::replica_contents::{ReplicaContents, restarted};
+use crate::unfinished::unfinished;
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, FaultType, Milestone, StoreEvent};
 use tidemark_core::id::NodeId;
@@ -33,6 +33,8 @@ pub(crate) struct Convergence {
     now: Duration,
     /// When `diverged` last became empty.
     equal_since: Duration,
+    /// True if a new placement of a key has just made `diverged` empty.
+    is_equal_by_placement: bool,
     /// The partitions that have not ended yet.
     partitions: Vec<FaultSpan>,
     aftermath: Option<PartitionAftermath>,
@@ -89,9 +91,14 @@ impl Metric for Convergence {
         if self.healed == Some(seen.event.at()) {
             self.diverged_at_heal = self.diverged.len() as u64;
         }
-        if was_diverged && self.diverged.is_empty() {
+        let has_become_equal = was_diverged && self.diverged.is_empty();
+        // A node places a key when it is about to store it, so the event that follows tells when the placement changed.
+        let dates_placement = self.is_equal_by_placement && matches!(seen.event, Event::Stored(_));
+        if has_become_equal || dates_placement {
             self.equal_since = self.now;
         }
+        self.is_equal_by_placement = matches!(seen.event, Event::Placed { .. })
+            && (has_become_equal || self.is_equal_by_placement);
     }
 
     fn report(&self, run: &RunContext<'_>) -> MaybeMeasured<Figures> {

@@ -4,9 +4,9 @@
 //! even while it is cut off or paused, and a node that believes it to be down is wrong.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::coverage::unfinished::{RAISE_SETTLE, unfinished};
 use crate::measured::{Detection as Figures, MaybeMeasured};
 use crate::tally::deflated;
+use crate::unfinished::{RAISE_SETTLE, unfinished};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, MachineChange};

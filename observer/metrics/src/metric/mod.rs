@@ -37,7 +37,7 @@ pub(crate) mod lost_updates;
 pub(crate) mod lost_writes;
 pub(crate) mod members;
 pub(crate) mod multi_key;
-mod never_won;
+pub(crate) mod never_won;
 mod observed_event;
 mod outage;
 pub mod over_capacity;
@@ -51,6 +51,7 @@ mod regular;
 pub mod remote_visible;
 pub(crate) mod repair;
 mod resurrected;
+mod run_context;
 mod scan_cost;
 mod seen_then_gone;
 pub(crate) mod sessions;
@@ -65,17 +66,11 @@ mod width;
 pub(crate) mod window;
 
 pub(crate) use observed_event::ObservedEvent;
+pub(crate) use run_context::RunContext;
 
-use crate::appends::AppendedRecords;
 use crate::definition::{FigureDefinition, OptionalMetric};
-use crate::judge::{LostWrite, StalenessJudge};
 use crate::measured::{FigureSelection, LEFT_OUT, MaybeMeasured, NamedValue, Value};
-use crate::phases::{Phase, Phases};
-use crate::replica_contents::{FinalReads, ReplicaContents};
-use bytes::Bytes;
-use std::collections::BTreeSet;
-use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, FaultSpan};
+use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::Distribution;
@@ -406,88 +401,6 @@ impl PlainMetrics {
 /// True if the run computes this metric. False only if the plan has `figures = "reported"`, and asks for none of the metric's figures.
 fn is_selected(metric: &MetricDefinition, selection: Option<&FigureSelection>) -> bool {
     selection.is_none_or(|selection| selection.runs(&metric.as_optional()))
-}
-
-/// What metrics need to know about the whole run when they report.
-pub(crate) struct RunContext<'a> {
-    pub(crate) seed: u64,
-    /// How many nodes held keys at the start; 0 if that is not known.
-    pub(crate) nodes: u16,
-    /// True if nodes hold keys that appear in no event, as after a bulk load.
-    pub(crate) has_hidden_keys: bool,
-    pub(crate) detail: DetailLevel,
-    /// The figures that the run computes if its plan has `figures = "reported"`. `None` if it computes all figures.
-    pub(crate) selection: Option<&'a FigureSelection>,
-    pub(crate) phases: &'a [Phase],
-    /// The run's faults and stages (such as the end of the load), from which `phases` was computed.
-    pub(crate) course: &'a Phases,
-    pub(crate) faults: &'a [FaultSpan],
-    /// When the load ended and all faults were lifted; `None` if the run did not get that far.
-    pub(crate) healed: Option<Duration>,
-    /// The time of the last event.
-    pub(crate) end: Duration,
-    pub(crate) judge: &'a StalenessJudge,
-    pub(crate) holdings: &'a ReplicaContents,
-    pub(crate) appended: &'a AppendedRecords,
-}
-
-impl RunContext<'_> {
-    /// The index of the 250 ms block that contains the time `at`; 0 in the warm-up. Confidence intervals of shares resample these blocks.
-    pub(crate) fn block(&self, at: Duration) -> u32 {
-        self.course.block(at)
-    }
-
-    /// If the run recorded less detail than `needed`, returns the message that explains why a figure is missing.
-    pub(crate) fn lacks(&self, needed: DetailLevel) -> Option<String> {
-        let is_left_out = self
-            .selection
-            .is_some_and(|selection| selection.detail() < needed);
-        if is_left_out && self.detail < needed {
-            return Some(LEFT_OUT.to_owned());
-        }
-        let name = match needed {
-            DetailLevel::None => "none",
-            DetailLevel::Faults => "faults",
-            DetailLevel::Arrivals => "arrivals",
-            DetailLevel::All => "all",
-        };
-        (self.detail < needed).then(|| match needed {
-            DetailLevel::None | DetailLevel::Faults => {
-                format!("it needs events = {name:?} or more detail")
-            }
-            DetailLevel::Arrivals => {
-                format!("it needs events = {name:?}, which some stores cannot report")
-            }
-            DetailLevel::All => {
-                format!("it needs events = {name:?}, which only Tidemark's own nodes report")
-            }
-        })
-    }
-
-    /// Lists a key's acknowledged writes that are lost at the end of the run. Also counts lost writes so old that their ids were forgotten.
-    pub(crate) fn lost_writes(&self, key: &Bytes) -> (Vec<LostWrite>, u64) {
-        let held = self.holdings.surviving(key);
-        let (mut lost, forgotten) = self.judge.lost(key, &held);
-        // The judge takes a later append for an overwrite, so it finds only the lost records after the newest one that is held. If it
-        // has lost writes that it cannot name, the nodes hold nothing of the key, and it has counted every record.
-        if forgotten == 0 {
-            let named: BTreeSet<_> = lost.iter().map(|lost| lost.write).collect();
-            let records = self.appended.lost(key, &held).into_iter();
-            lost.splice(..0, records.filter(|record| !named.contains(&record.write)));
-        }
-        (lost, forgotten)
-    }
-
-    /// Why it is not known what each node holds at the end; `None` if it is known.
-    pub(crate) fn lacks_holdings(&self) -> Option<String> {
-        match self.holdings.inventory() {
-            None => self.lacks(DetailLevel::Arrivals),
-            Some(FinalReads::Complete) => None,
-            Some(FinalReads::Incomplete) => {
-                Some("some keys could not be read from every node at the end".to_owned())
-            }
-        }
-    }
 }
 
 /// One value for each phase of a run. The list ends with the last phase in which the metric recorded anything.

@@ -49,12 +49,7 @@ impl NeverWinningWrites {
     /// that answered it still holds an older write.
     fn acknowledge(&mut self, seen: &ObservedEvent<'_>, write: &Operation, block: u32) {
         self.acknowledged.add(block, false);
-        if self.won.get(write.id).is_some() {
-            return;
-        }
-        let held = |node: &NodeId| seen.holdings.held(*node);
-        let is_older = |other: &OperationId| seen.judge.precedes(*other, write.id) == Some(true);
-        if !write.answered.iter().flat_map(held).any(is_older) {
+        if self.won.get(write.id).is_some() || !is_kept_out_by_older_write(seen, write) {
             return;
         }
         if self.unheld.len() < MAX_TRACKED {
@@ -63,6 +58,13 @@ impl NeverWinningWrites {
             self.left_out += 1;
         }
     }
+}
+
+/// True if a replica that has answered this write still holds one that was complete before this write began.
+pub(crate) fn is_kept_out_by_older_write(seen: &ObservedEvent<'_>, write: &Operation) -> bool {
+    let held = |node: &NodeId| seen.holdings.held(*node);
+    let is_older = |other: &OperationId| seen.judge.precedes(*other, write.id) == Some(true);
+    write.answered.iter().flat_map(held).any(is_older)
 }
 
 impl Metric for NeverWinningWrites {

@@ -11,7 +11,7 @@
 use super::{
     EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::definition::{Basis, Direction, Events, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_verdict::Chance;
@@ -26,6 +26,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::HigherIsBetter,
         BASIS,
     )
+    .exempt(&[Exemption::NODE_REPORTS])
     .means("all replicas of the key held the same versions when the read began")],
     wants: &[EventClass::Reads],
     start: || Box::new(Phi::default()),

@@ -12,6 +12,7 @@ use crate::judge::{ConflictModel, StalenessJudge};
 use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::site::Sites;
 use crate::tally::{BlockCounts, whole_share};
+use crate::unfinished::unfinished;
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome, StoreEvent};
@@ -19,6 +20,7 @@ use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::rate::DistributionSummary;
 use tidemark_stats::spread::{Distribution, MS, NEVER};
+use tidemark_verdict::{MissingObservations, ObservationKind};
 
 /// The name of the stored distribution of the times until writes become visible in remote sites. A write that never became visible has a
 /// special time, which [`is_never`] recognizes.
@@ -184,6 +186,20 @@ impl Metric for RemoteVisibility {
             value: (lacks.clone()).map_or(MaybeMeasured::Known(value), MaybeMeasured::Missing),
         });
         named.to_vec()
+    }
+
+    fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        // Without arrivals, every write seems to be awaited.
+        if run.lacks(DetailLevel::Arrivals).is_some() || run.holdings.inventory().is_some() {
+            return Vec::new();
+        }
+        let awaited = self.awaited.values().flatten();
+        unfinished(
+            ObservationKind::RemoteArrival,
+            awaited.map(|write| run.end.saturating_sub(write.acknowledged)),
+            "another site still lacked some writes at the end",
+            "add the background repair `anti-entropy`, or raise `settle`",
+        )
     }
 
     fn left_out(&self) -> u64 {

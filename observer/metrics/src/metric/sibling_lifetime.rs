@@ -6,9 +6,9 @@
 //! Reference: G. DeCandia et al., “Dynamo”, SOSP 2007, §6.3, which counts divergent versions but not how long they last.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::coverage::unfinished::unfinished;
 use crate::definition::{Basis, Direction, Events, FigureDefinition, Flaw, Quantity, Subject};
 use crate::measured::Value;
+use crate::unfinished::unfinished;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::ops::Range;

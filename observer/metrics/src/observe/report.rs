@@ -71,6 +71,7 @@ impl RunObserver {
                 self.convergence.missing(run),
                 self.detection.missing(run),
                 self.lifecycle.missing(run),
+                self.remote_visible.missing(run),
             ]
             .concat(),
         );

@@ -7,6 +7,7 @@ use tidemark_verdict::{MissingObservations, ObservationKind};
 
 pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     let mut all = unconverged_writes(figures);
+    all.extend(unfinished_lags(figures));
     all.extend(open_divergences(figures));
     all.extend(unjudged_reads(figures));
     all.extend(unjudged_multi_key_reads(figures));
@@ -33,7 +34,7 @@ pub(super) fn threatens_old_writes(fault: &FaultFigures, figures: &Figures) -> b
 }
 
 /// Lists what a run could not measure because its replicas still differed at the end: the time to converge, and the inconsistency windows
-/// and replication lags that had not ended.
+/// that had not ended.
 fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
     let Some(convergence) = figures.convergence.known() else {
         return Vec::new();
@@ -53,20 +54,29 @@ fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
         let kind = ObservationKind::ConvergenceAfterPartition;
         all.push(MissingObservations::uncounted(kind, cause, remedy));
     }
-    for lag in figures.replication_lag.known().into_iter().flatten() {
-        if lag.of > lag.ms.count {
-            all.push(
-                MissingObservations::new(
-                    ObservationKind::ReplicationLag(lag.replica),
-                    lag.of - lag.ms.count,
-                    "the figure leaves out writes that never arrived",
-                    remedy,
-                )
-                .unfinished(),
-            );
-        }
-    }
     all
+}
+
+/// Lists the writes that had not reached all their replicas at the end.
+fn unfinished_lags(figures: &Figures) -> Vec<MissingObservations> {
+    // If all replicas are equal, a write that some of them never got was overtaken by a newer one, unless it still waits in a hint.
+    let convergence = figures.convergence.known();
+    let has_diverged = convergence.is_some_and(|convergence| convergence.diverged_at_end > 0);
+    let repairs = figures.repairs.known();
+    if !has_diverged && repairs.is_none_or(|repairs| repairs.hints.outstanding == 0) {
+        return Vec::new();
+    }
+    let lags = figures.replication_lag.known().into_iter().flatten();
+    let unfinished = lags.filter(|lag| lag.of > lag.ms.count).map(|lag| {
+        MissingObservations::new(
+            ObservationKind::ReplicationLag(lag.replica),
+            lag.of - lag.ms.count,
+            "the figure leaves out writes that never arrived",
+            LET_REPLICAS_CONVERGE,
+        )
+        .unfinished()
+    });
+    unfinished.collect()
 }
 
 fn open_divergences(figures: &Figures) -> Vec<MissingObservations> {

@@ -9,7 +9,7 @@
 use super::remedy::DataSource;
 use crate::uncertainty::measurement;
 use std::collections::BTreeMap;
-use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
+use tidemark_metrics::definition::{Aggregation, FigureDefinition, FigureName, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_stats::interval::wilson;
@@ -55,6 +55,11 @@ impl<'a> MissingEvidence<'a> {
         if self.is_of_distribution() {
             self.missing
                 .retain(|missing| longest_ms(missing).is_none_or(|ms| Some(ms) > goal.at_most));
+        }
+        // A value that the figure has although it counts some times as infinite cannot get worse.
+        if self.measured.value.is_some() {
+            self.missing
+                .retain(|missing| !is_counted_as_infinite(missing));
         }
         // Nearly every run ends with some young siblings, and no `settle` ends them. Only old ones are a reason for doubt.
         self.missing.retain(|missing| {
@@ -175,8 +180,15 @@ impl<'a> MissingEvidence<'a> {
                     .all(|shift| goal.judge(&self.shifted(shift)) == Verdict::Fails)
             }
             (_, None) | (Some(1.0), _) => true,
-            (Some(_), _) => best_case(&self.figure, self.measured.count, count, self.runs)
-                .is_some_and(|best| goal.judge(&best) == Verdict::Fails),
+            (Some(_), _) => {
+                let added = if is_counted_as_infinite(largest) {
+                    0
+                } else {
+                    count
+                };
+                best_case(&self.figure, self.measured.count, count, added, self.runs)
+                    .is_some_and(|best| goal.judge(&best) == Verdict::Fails)
+            }
             (None, Some(limit)) => {
                 let unfinished = self.missing.iter().filter(|missing| missing.is_unfinished);
                 self.lowest_mean(&Vec::from_iter(unfinished)) > limit
@@ -194,13 +206,16 @@ impl<'a> MissingEvidence<'a> {
 
     /// The observations that were still under way at the end, and that could have ended within the goal's limit.
     fn hopeful(&self, goal: &Oracle) -> Vec<&MissingObservations> {
+        // For the share of fresh reads at some age, a write ends well if it arrives by that age.
+        let limit = match self.figure.over_seeds {
+            Aggregation::FreshAt(age) => Some(age.0.as_secs_f64() * 1e3),
+            _ => goal.at_most,
+        };
         let may_end_well = |missing: &&MissingObservations| {
             // Siblings end only under load, which a longer `settle` does not bring.
             missing.is_unfinished
                 && missing.kind != ObservationKind::SiblingLifetime
-                && goal
-                    .at_most
-                    .is_none_or(|limit| shortest(missing, self.figure.unit) <= limit)
+                && limit.is_none_or(|limit| shortest(missing, self.figure.unit) <= limit)
         };
         self.missing.iter().filter(may_end_well).collect()
     }
@@ -401,6 +416,14 @@ fn shortest(missing: &MissingObservations, unit: Unit) -> f64 {
         MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3,
         MissingValue::Unknown | MissingValue::AtMost(_) | MissingValue::Lost => 0.0,
     }
+}
+
+/// True if these observations are among those of the figure already, each with an infinite time.
+fn is_counted_as_infinite(missing: &MissingObservations) -> bool {
+    matches!(
+        missing.kind,
+        ObservationKind::RemoteArrival | ObservationKind::OpenArrival
+    )
 }
 
 fn total(all: &[&MissingObservations]) -> u64 {

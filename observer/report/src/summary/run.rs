@@ -82,8 +82,13 @@ fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 7] {
     let reads = figures.latency.iter().find(|row| {
         row.phase == phase.name && row.kind == OperationKind::Get && row.outcome == Outcome::Ok
     });
+    // Between its first start and its last end, an interrupted phase gives way to others.
+    let label = match figures.interrupted_phases.get(&phase.name) {
+        Some(length_s) => format!("{} ({} in all)", phase.label(), seconds(*length_s)),
+        None => phase.label(),
+    };
     [
-        phase.label(),
+        label,
         seconds(phase.from_s),
         seconds(phase.until_s),
         if phase.fault { "yes" } else { "no" }.to_owned(),

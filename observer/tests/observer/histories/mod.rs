@@ -28,7 +28,7 @@ fn every_metric_has_its_histories() {
     };
     let mut metrics = names(root().join("metrics/src/metric"), ".rs");
     // These are not metrics, but the trait and two helpers.
-    for other in ["mod", "observed_event", "read_share"] {
+    for other in ["mod", "observed_event", "read_share", "run_context"] {
         assert!(metrics.remove(other), "{other} is gone");
     }
     assert_eq!(names(folder(), ".txt"), metrics);
