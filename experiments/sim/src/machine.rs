@@ -310,6 +310,7 @@ impl Machine {
     /// Notes that the slowdown in force, if there is one, has stretched work of this length.
     fn note_work(&mut self, time: Duration) {
         if self.slowdown != 1.0
+            && self.is_up()
             && !time.is_zero()
             && self.felt_slowdowns.last() != Some(&self.slowed_at)
         {

@@ -20,7 +20,7 @@ pub use statistic::{STATISTICS, Statistic};
 use tidemark_core::event::DetailLevel;
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words::after_fault;
-use tidemark_verdict::{Chance, Coverage, MissingObservations};
+use tidemark_verdict::{Chance, Coverage, MissingObservations, ObservationKind};
 
 /// The definition of a figure.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -308,7 +308,15 @@ impl FigureDefinition<'_> {
                 (Some(own), Some(site)) => own == site,
                 (None, _) | (_, None) => true,
             };
-            self.basis.can_lack(missing.kind, self.number) && is_in_phase && is_at_site
+            let is_lacked = match missing.kind {
+                // For other subjects, reads after the fault can still show what it did to the data.
+                ObservationKind::RequestOfSite => {
+                    self.site.is_some()
+                        && matches!(self.subject, Subject::Availability | Subject::Latency)
+                }
+                kind => self.basis.can_lack(kind, self.number),
+            };
+            is_lacked && is_in_phase && is_at_site
         });
         all
     }

@@ -15,6 +15,9 @@ use tidemark_core::time::nanoseconds;
 pub(crate) struct Phases {
     /// The faults, in the order of their starts.
     spans: Vec<FaultSpan>,
+    /// The membership changes among `spans` that were still waiting for their turn when the run ended. They divide no phase: they never
+    /// began, and are reported only after the operations of their time have been counted.
+    never_begun: Vec<FaultSpan>,
     /// The stretches in order of time, also those that are only planned so far.
     stretches: Vec<Stretch>,
     /// What defines each phase, in the order of their first stretches.
@@ -133,6 +136,14 @@ impl Phases {
     pub(crate) fn observe(&mut self, event: &Event) {
         let changed_from = match event {
             Event::Fault(span) => {
+                let is_new = !self.spans.iter().any(|other| other.is_same(span));
+                if is_new
+                    && span.is_membership_change()
+                    && span.targets.has_failed
+                    && span.from < span.until
+                {
+                    self.never_begun.push((**span).clone());
+                }
                 // A fault is reported again when it ends, and the new report replaces the old one.
                 self.spans.retain(|other| !other.is_same(span));
                 let index = self.spans.partition_point(|other| other.from <= span.from);
@@ -194,8 +205,7 @@ impl Phases {
             self.stretches.push(Stretch { from, phase });
 
             let edges = self
-                .spans
-                .iter()
+                .dividing_spans()
                 .flat_map(|span| [span.from, span.until, last_end(span)]);
             next = edges
                 .filter(|edge| *edge > from)
@@ -204,8 +214,15 @@ impl Phases {
         }
     }
 
+    /// The faults that divide the run into phases, in the order of their starts.
+    fn dividing_spans(&self) -> impl Iterator<Item = &FaultSpan> {
+        let has_begun =
+            |span: &&FaultSpan| !self.never_begun.iter().any(|other| other.is_same(span));
+        self.spans.iter().filter(has_begun)
+    }
+
     fn conditions_at(&self, at: Duration) -> Conditions {
-        let singles = self.spans.iter().filter(|span| span.series.is_none());
+        let singles = self.dividing_spans().filter(|span| span.series.is_none());
         let edges = singles.flat_map(|span| [span.from, span.until]);
         let kind = self.kind(at);
         Conditions {
@@ -331,7 +348,7 @@ impl Phases {
 
     /// The faults that are in force at the time `at` or, if there are none, where that time lies among the faults.
     pub(crate) fn kind(&self, at: Duration) -> PhaseKind<'_> {
-        let begun = || self.spans.iter().take_while(|span| span.from <= at);
+        let begun = || self.dividing_spans().take_while(|span| span.from <= at);
         let mut in_force = Vec::from_iter(begun().filter(|span| at < span.until));
         // Two repeating faults make the same phase, whichever has struck first this time.
         in_force.sort_by_key(|span| (span.extent().0, span.series.map(|_| &span.name)));

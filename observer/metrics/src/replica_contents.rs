@@ -6,7 +6,7 @@ use crate::judge::StalenessJudge;
 use bytes::Bytes;
 use hints::WaitingHints;
 use smallvec::SmallVec;
-use tidemark_core::event::{Event, MachineChange, StoreEvent};
+use tidemark_core::event::{Event, MachineChange, Operation, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastMap;
@@ -49,6 +49,9 @@ pub(crate) struct ReplicaState {
     /// A hash of the versions and their clocks.
     pub(crate) digest: u64,
     pub(crate) versions: SmallVec<[OperationId; 1]>,
+    /// True if bits have flipped on the node's disk since it stored these versions, and no read has returned them since. A node does not
+    /// report which keys are damaged.
+    may_be_damaged: bool,
 }
 
 impl ReplicaContents {
@@ -59,7 +62,17 @@ impl ReplicaContents {
             Event::Placed { key, nodes } => {
                 self.key(key).replicas = SmallVec::from_slice(nodes);
             }
-            Event::Returned(operation) => self.current = self.indices.get(&operation.key).copied(),
+            Event::Returned(operation) => self.on_return(operation),
+            Event::Machine {
+                node,
+                change: MachineChange::BitsFlipped,
+                ..
+            } => {
+                let copies = self.keys.iter_mut().flat_map(|key| &mut key.held);
+                for copy in copies.filter(|copy| copy.node == *node) {
+                    copy.may_be_damaged = true;
+                }
+            }
             Event::Stored(stored) => self.on_stored(stored, judge),
             _ => {
                 if let Some(node) = restarted(event) {
@@ -68,6 +81,19 @@ impl ReplicaContents {
                     }
                 }
             }
+        }
+    }
+
+    /// Makes the operation's key the current one. A read that returns what a node holds shows that some copy of it is whole.
+    fn on_return(&mut self, operation: &Operation) {
+        self.current = self.indices.get(&operation.key).copied();
+        let Some(index) = self.current else { return };
+        for copy in &mut self.keys[index].held {
+            copy.may_be_damaged = copy.may_be_damaged
+                && !copy
+                    .versions
+                    .iter()
+                    .all(|version| operation.versions.contains(version));
         }
     }
 
@@ -104,6 +130,7 @@ impl ReplicaContents {
                 node: stored.node,
                 digest: stored.digest,
                 versions: SmallVec::from_slice(&stored.versions),
+                may_be_damaged: false,
             });
         }
         self.before = before.unwrap_or_default();
@@ -185,6 +212,23 @@ impl ReplicaContents {
             at_worst.saturating_sub(at_best) as u64
         };
         self.hints.doubtful_keys().map(in_doubt).sum()
+    }
+
+    /// The number of acknowledged writes of which every copy may have been damaged by flipped bits.
+    pub(crate) fn writes_in_doubtful_copies(&self, judge: &StalenessJudge) -> u64 {
+        let mut count = 0;
+        for (key, index) in &self.indices {
+            let copies = &self.keys[*index].held;
+            if copies.iter().any(|copy| copy.may_be_damaged) {
+                let whole = copies.iter().filter(|copy| !copy.may_be_damaged);
+                let versions = whole.flat_map(|copy| copy.versions.iter().copied());
+                let certain = Vec::from_iter(versions.chain(self.hinted(key)));
+                let [at_worst, at_best] =
+                    [certain, self.surviving(key)].map(|held| judge.lost(key, &held).0.len());
+                count += at_worst.saturating_sub(at_best) as u64;
+            }
+        }
+        count
     }
 
     /// What each replica holds of a key.

@@ -166,6 +166,9 @@ pub struct Coverage {
     /// For each fault, the names of the run's phases (spans of time) in which it was in force. The phase that bears the fault's own name is
     /// left out.
     pub other_phases: BTreeMap<String, BTreeSet<String>>,
+    /// For each fault, the names of the phases that the plan has defined, and during which it was in force.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub named_phases: BTreeMap<String, BTreeSet<String>>,
     /// Why writes may have been lost although none is counted as lost. Only the results of earlier releases have this field.
     hidden_loss: Option<NotJudgedReason>,
     /// The observations that figures lack, in an older format. The results of earlier releases have this field instead of `missing`.
@@ -278,11 +281,13 @@ impl Coverage {
             }
         }
         self.missing.extend(other.all_missing());
-        for (fault, phases) in &other.other_phases {
-            self.other_phases
-                .entry(fault.clone())
-                .or_default()
-                .extend(phases.clone());
+        for (own, others) in [
+            (&mut self.other_phases, &other.other_phases),
+            (&mut self.named_phases, &other.named_phases),
+        ] {
+            for (fault, phases) in others {
+                own.entry(fault.clone()).or_default().extend(phases.clone());
+            }
         }
     }
 }

@@ -173,6 +173,14 @@ pub enum ObservationKind {
     LostUpdate,
     /// Whether a read showed an effect before its cause.
     CausalOrder,
+    /// How far a key was from linearizable.
+    KeyLinearizability,
+    /// How far a value was from linearizable.
+    ValueLinearizability,
+    /// Whether an increment is in its counter's total, which no later read has returned.
+    UnreadIncrement,
+    /// What the clients of one site would have seen of a fault. It affects only the figures of that site.
+    RequestOfSite,
 }
 
 /// What is known about the values of missing observations.

@@ -69,7 +69,8 @@ const DETECTION: [Figure<'static>; 5] = [
 const POOLED_TIMES: [Figure<'static>; 2] = [
     Figure::new("time_to_detect", "detection time", Subject::Recovery, Milliseconds, LowerIsBetter, DETECTIONS)
         .means("time from a node's crash until another node marks it down"),
-    Figure::new("false_positive", "false positive duration", Subject::Recovery, Milliseconds, SizeOf(FALSE_POSITIVE), FALSE_POSITIVES),
+    Figure::new("false_positive", "false positive duration", Subject::Recovery, Milliseconds, SizeOf(FALSE_POSITIVE), FALSE_POSITIVES)
+        .means("for how long a running node stayed marked down; the time until a restart is noticed does not count"),
 ];
 
 #[rustfmt::skip]

@@ -183,9 +183,9 @@ const SINGLES: [Figure<'static>; 11] = [
     Figure::new("concurrent_reads", "reads that overlapped a write", Subject::Reads, Count, Neutral, ANSWERED_READS).per_phase(),
     Figure::new("unjudged_reads", "reads that could not be judged", Subject::Reads, Count, LowerIsBetter, ANSWERED_READS),
     Figure::new("fresh_by_reads_at_0ms", "fresh at 0, by reads", Subject::Freshness, Share, HigherIsBetter, AGES_OF_READS),
-    Figure::new("gamma_positive", "values that break linearizability", Subject::Anomaly, Share, LowerIsBetter, ATOMICITY),
-    Figure::new("keys_linearizable", "linearizable keys", Subject::Anomaly, Share, HigherIsBetter, ATOMICITY),
-    Figure::new("keys_two_atomic", "2-atomic keys", Subject::Reads, Share, HigherIsBetter, ATOMICITY),
+    Figure::new("gamma_positive", "values that break linearizability", Subject::Anomaly, Share, LowerIsBetter, VALUE_ATOMICITY),
+    Figure::new("keys_linearizable", "linearizable keys", Subject::Anomaly, Share, HigherIsBetter, KEY_ATOMICITY),
+    Figure::new("keys_two_atomic", "2-atomic keys", Subject::Reads, Share, HigherIsBetter, KEY_ATOMICITY),
     Figure::new("siblings", "reads with siblings", Subject::Siblings, Share, LowerIsBetter, RETURNED_VALUES)
         .over_time(TimelineExtent::Load)
         .per_phase()
@@ -205,9 +205,9 @@ const STALENESS: [Figure<'static>; 2] = [
 
 #[rustfmt::skip]
 const ATOMICITY_SCORES: [Figure<'static>; 3] = [
-    Figure::new("gamma", "Γ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
-    Figure::new("delta", "Δ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
-    Figure::new("k_atomicity", "k-atomicity", Subject::Reads, Count, LowerIsBetter, ATOMICITY),
+    Figure::new("gamma", "Γ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), VALUE_ATOMICITY),
+    Figure::new("delta", "Δ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), KEY_ATOMICITY),
+    Figure::new("k_atomicity", "k-atomicity", Subject::Reads, Count, LowerIsBetter, KEY_ATOMICITY),
 ];
 
 /// For each session guarantee: the stem of its figures' names, and its label.
@@ -284,10 +284,21 @@ const SESSIONS: &Basis = &Basis {
     events: Events::operations_for(OptionalMetric::Sessions),
     missing: JUDGED_READS.missing,
 };
-const ATOMICITY: &Basis = &Basis {
+const KEY_ATOMICITY: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::operations_for(OptionalMetric::Atomicity),
-    missing: &[ObservationKind::ReadFreshness],
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::KeyLinearizability,
+    ],
+};
+const VALUE_ATOMICITY: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::operations_for(OptionalMetric::Atomicity),
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::ValueLinearizability,
+    ],
 };
 const CAUSES: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,

@@ -61,7 +61,7 @@ const CONVERGENCE: [Figure<'static>; 8] = [
         .exempt(&[Exemption::STATE_AT_END, Exemption::NODE_REPORTS]),
     Figure::new(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Subject::Replicas, Share, LowerIsBetter, REMOTE_ARRIVALS)
         .exempt(&[Exemption::STATE_AT_END])
-        .means("share of acknowledged writes that another site still lacks when the run ends, counted once for each other site"),
+        .means("share of acknowledged writes that had not reached another site when the run ended, counted once for each other site; a later loss there does not count"),
 ];
 
 #[rustfmt::skip]

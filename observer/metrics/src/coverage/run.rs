@@ -3,10 +3,13 @@
 
 use super::ChanceCounter;
 use super::blocked_clients::BlockedClients;
+use super::fault_phases::{named_phases, other_phases};
 use super::hidden_losses::HiddenLosses;
+use super::idle_sites::LoadOfSites;
 use super::load_periods::LoadPeriods;
 use super::scope::{RunParts, Scope};
 use super::timeouts::Timeouts;
+use crate::cause::is_timeout;
 use crate::collections::{Collection, appends, collection_of};
 use crate::facts::RunFacts;
 use crate::judge::ConflictModel;
@@ -32,6 +35,7 @@ use tidemark_verdict::{
 pub(crate) struct RunCoverage {
     counter: ChanceCounter,
     load: LoadPeriods,
+    load_of_sites: LoadOfSites,
     /// How many multi-key reads could have shown each kind of anomaly, by phase, time window and site. They are counted separately because
     /// the anomalies are reported per phase.
     multi_key_chances: BTreeMap<Chance, BTreeMap<Scope, u64>>,
@@ -72,7 +76,10 @@ struct ClientService {
 #[derive(Clone, Copy)]
 struct OpenOutage {
     first_failure: Duration,
-    last_failure: Duration,
+    /// When the client last gave up on an operation.
+    last_return: Duration,
+    /// True if the client has failed more than once, or has waited in vain.
+    is_lasting: bool,
 }
 
 impl Metric for RunCoverage {
@@ -107,6 +114,8 @@ impl Metric for RunCoverage {
             |key: usize| contents_are_unknown || !run.holdings.surviving(keys[key]).is_empty();
         let mut coverage = self.counter.coverage(is_stored);
         coverage.other_phases = other_phases(run);
+        coverage.named_phases = named_phases(&self.windows, run);
+        coverage.missing = self.load_of_sites.missing(&coverage, run);
         self.mark_barely_met_faults(&mut coverage, run);
         // A lean run that ignores what replicas store would count lost keys as stored. None of its goals needs these chances.
         if run
@@ -121,7 +130,7 @@ impl Metric for RunCoverage {
         coverage.missing.extend(self.hidden_losses.missing(run));
         coverage.missing.extend(lacking_node(run));
         coverage.missing.extend(self.unchecked_keys(run));
-        coverage.missing.extend(self.open_outages());
+        coverage.missing.extend(self.open_outages(run));
         coverage.missing.extend(self.stale_closing_reads());
         let parts = RunParts {
             phases: run.course,
@@ -148,6 +157,7 @@ impl RunCoverage {
     pub(crate) fn new(facts: &RunFacts) -> Self {
         Self {
             load: LoadPeriods::new(facts.is_closed_loop, facts.time_scale),
+            load_of_sites: LoadOfSites::new(facts),
             windows: facts.windows.clone(),
             collections: facts.collections.clone(),
             untouched_collections: facts
@@ -196,6 +206,7 @@ impl RunCoverage {
         }
         if let Some((request, _)) = seen.request() {
             self.load.add(request);
+            self.load_of_sites.add(request);
             let parts = RunParts {
                 phases: seen.phases,
                 windows: &self.windows,
@@ -314,9 +325,11 @@ impl RunCoverage {
         } else if at > client.last_success {
             let outage = client.outage.get_or_insert(OpenOutage {
                 first_failure: at,
-                last_failure: at,
+                last_return: operation.returned,
+                is_lasting: false,
             });
-            outage.last_failure = at;
+            outage.last_return = outage.last_return.max(operation.returned);
+            outage.is_lasting |= at > outage.first_failure || is_timeout(operation);
         }
     }
 
@@ -342,18 +355,19 @@ impl RunCoverage {
         incidents
     }
 
-    /// Reports each client's outage that had not ended when the load did. A single failure of a client's very last operation does not
+    /// Reports each client's outage that had not ended when the load did. A single refusal of a client's very last operation does not
     /// count as an outage.
-    fn open_outages(&self) -> Vec<MissingObservations> {
+    fn open_outages(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let load_end = run.course.measured_until(run.end);
         let mut all = Vec::new();
         for (client, service) in &self.clients {
-            let Some(outage) = service.outage else {
+            let Some(outage) = service.outage.filter(|outage| outage.is_lasting) else {
                 continue;
             };
-            let length = outage.last_failure.saturating_sub(outage.first_failure);
-            if length.is_zero() {
-                continue;
-            }
+            let length = outage
+                .last_return
+                .min(load_end)
+                .saturating_sub(outage.first_failure);
             let cause = format!(
                 "the figure leaves out that {client} was not served from {:.1} s to the end",
                 outage.first_failure.as_secs_f64()
@@ -414,6 +428,15 @@ impl RunCoverage {
                 .because(ReasonKind::NotSettled),
             );
         }
+        let damaged = run.holdings.writes_in_doubtful_copies(run.judge);
+        if damaged > 0 {
+            all.push(MissingObservations::new(
+                ObservationKind::WriteSurvival,
+                damaged,
+                "bits flipped on every disk that holds some writes, and no read has returned those writes since",
+                "let the clients read every key after the fault, or let it spare a replica",
+            ));
+        }
         if let Some(node) = self.emptied_node.filter(|_| run.has_hidden_keys) {
             all.push(unchecked(
                 format!(
@@ -424,20 +447,6 @@ impl RunCoverage {
         }
         all
     }
-}
-
-/// For each fault, the names of the phases in which it was in force, except for a phase that has the fault's own name.
-fn other_phases(run: &RunContext<'_>) -> BTreeMap<String, BTreeSet<String>> {
-    let mut by_fault = BTreeMap::<String, BTreeSet<String>>::new();
-    for phase in run.phases {
-        for fault in run.course.kind(phase.from).faults() {
-            if *fault != phase.name {
-                let phases = by_fault.entry((*fault).to_owned()).or_default();
-                phases.insert(phase.name.clone());
-            }
-        }
-    }
-    by_fault
 }
 
 /// For a store other than Tidemark's own, reports the node whose final reads miss the most acknowledged writes. Writes that no node

@@ -9,7 +9,7 @@ use crate::tally::deflated;
 use crate::unfinished::{RAISE_SETTLE, unfinished};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, MachineChange};
+use tidemark_core::event::{DetailLevel, Event, MachineChange, Milestone};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_stats::spread::{Distribution, MS};
@@ -76,6 +76,14 @@ impl Metric for Detection {
                     let is_measured = seen.phases.is_measuring(upkeep.at);
                     self.on_belief(upkeep, peer, is_measured);
                 }
+            }
+            // A false positive from the warm-up counts with its whole length if it lasts into the load.
+            Event::Milestone {
+                milestone: Milestone::Started,
+                ..
+            } => {
+                let beliefs = self.watchers.values_mut().flat_map(BTreeMap::values_mut);
+                beliefs.flatten().for_each(|wrong| wrong.is_measured = true);
             }
             Event::Machine { at, node, change } => match change {
                 MachineChange::Crashed
@@ -242,7 +250,7 @@ impl Detection {
 
         // The crashed node no longer monitors others, and cannot detect their crashes.
         for watchers in self.watchers.values_mut() {
-            watchers.remove(&node);
+            self.errors.end(watchers.remove(&node).flatten(), at);
         }
         for crash in self.crashes.values_mut() {
             self.watched -= u64::from(crash.unaware.remove(&node));
@@ -260,7 +268,7 @@ impl Detection {
 }
 
 impl DetectorMistakes {
-    /// Records how long a false positive lasted. It ends when the belief changes, or when the node really crashes.
+    /// Records how long a false positive lasted. It ends when the belief changes, or when one of the two nodes crashes.
     fn end(&mut self, wrong: Option<WrongBelief>, at: Duration) {
         if let Some(wrong) = wrong.filter(|wrong| wrong.is_measured) {
             self.lasted.add_time(at.saturating_sub(wrong.since));

@@ -1,6 +1,7 @@
 //! Leader changes: how often a partition elected a leader during the measured time, not counting its first.
 //!
-//! A node that is elected again counts too, because the partition had no leader in between.
+//! A node that is elected again counts too, because the partition had no leader in between. If a leader crashes in the measured time, the
+//! change counts however late the election comes.
 //!
 //! Reference: Jensen, Howard and Mortier, Examining Raft's behaviour during partial network failures, HAOC 2021.
 
@@ -9,8 +10,9 @@ use crate::catalog::cluster::NODE_REPORTS;
 use crate::definition::{Direction, Exemption, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::Event;
+use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 
 /// The name of the figure for the rate of leader changes.
@@ -20,15 +22,17 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Service,
     figures: &[FigureDefinition::new(LEADER_CHANGES, "leader changes", Subject::Cluster, Quantity::PerMinute, Direction::LowerIsBetter, NODE_REPORTS)
         .exempt(&[Exemption::NODE_REPORTS])
-    .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],
+    .means("elections won per minute in all partitions, not counting each partition's first, but those that a crash during the load made due; each observation is one second")],
     wants: &[EventClass::Others],
     start: || Box::new(LeaderChanges::default()),
 };
 
 #[derive(Default)]
 struct LeaderChanges {
-    /// The partitions of the replicated log that have elected a leader before. A partition's first election does not count as a change.
-    led: BTreeSet<Bytes>,
+    /// The latest leader of each partition of the replicated log that has had one. A partition's first election does not count as a change.
+    leaders: BTreeMap<Bytes, NodeId>,
+    /// The partitions whose leader has crashed in the measured time, and that have not elected another yet.
+    due: BTreeSet<Bytes>,
     changes: u64,
 }
 
@@ -36,12 +40,23 @@ impl Metric for LeaderChanges {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        if let Event::Upkeep(upkeep) = seen.event
-            && upkeep.kind == MaintenanceKind::Elected
-            && !self.led.insert(upkeep.key.clone())
-        {
-            let is_measured = seen.phases.is_measuring(upkeep.at);
-            self.changes += u64::from(is_measured);
+        match seen.event {
+            Event::Upkeep(election) if election.kind == MaintenanceKind::Elected => {
+                let is_change = self
+                    .leaders
+                    .insert(election.key.clone(), election.node)
+                    .is_some();
+                let was_due = self.due.remove(&election.key);
+                self.changes +=
+                    u64::from(was_due || is_change && seen.phases.is_measuring(election.at));
+            }
+            Event::Machine { at, node, change }
+                if change.is_death() && seen.phases.is_measuring(*at) =>
+            {
+                let led = self.leaders.iter().filter(|(_, leader)| *leader == node);
+                self.due.extend(led.map(|(partition, _)| partition.clone()));
+            }
+            _ => {}
         }
     }
 
@@ -51,12 +66,13 @@ impl Metric for LeaderChanges {
             .measured_until(run.end)
             .saturating_sub(run.course.started());
         let seconds = measured.as_secs_f64();
-        if self.led.is_empty() || measured.is_zero() {
+        if self.leaders.is_empty() || measured.is_zero() {
             return vec![Value::Mean { sum: 0, of: 0 }];
         }
         // A mean is a ratio of whole numbers, so the count is scaled to whole seconds.
         let of = seconds.ceil();
-        let sum = (60.0 * self.changes as f64 * of / seconds).round();
+        let changes = self.changes + self.due.len() as u64;
+        let sum = (60.0 * changes as f64 * of / seconds).round();
         vec![Value::Mean {
             sum: sum as u64,
             of: of as u64,

@@ -9,7 +9,6 @@
 use super::{
     EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext,
 };
-use crate::catalog::writes::LAST_READS;
 use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
@@ -17,7 +16,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{Event, OperationKind, Outcome};
-use tidemark_verdict::{Chance, ObservationKind};
+use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
@@ -48,12 +47,20 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
 const TOTALS: &Basis = &Basis {
     evidence: Chance::ReadOfCounter,
     events: Events::OPERATIONS_AND_ARRIVALS,
-    missing: LAST_READS.missing,
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::LastRead,
+        ObservationKind::WriteSurvival,
+        ObservationKind::UnreadIncrement,
+    ],
 };
 const EXCESSES: &Basis = &Basis {
     evidence: Chance::ReadOfCounter,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::ReadFreshness],
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::UnreadIncrement,
+    ],
 };
 
 #[derive(Default)]
@@ -122,6 +129,16 @@ impl Metric for LostIncrements {
                 (total.saturating_sub(key.possible + open), key.possible)
             }),
         ]
+    }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let missing = MissingObservations::new(
+            ObservationKind::UnreadIncrement,
+            self.kept as u64,
+            "no read of their counter succeeded after some increments",
+            "end the faults before the counters are read, or raise `workload.quiet`",
+        );
+        Vec::from_iter((self.kept > 0).then_some(missing))
     }
 
     fn left_out(&self) -> u64 {

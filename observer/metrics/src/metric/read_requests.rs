@@ -23,7 +23,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         Direction::LowerIsBetter,
         BASIS,
     )
-    .exempt(&[Exemption::NODE_REPORTS])
+    .exempt(&[Exemption::GROWS, Exemption::NODE_REPORTS])
     .means("how many other nodes a coordinator asked for a read")],
     wants: &[EventClass::Reads, EventClass::SentFetches],
     start: || Box::new(ReadRequests::default()),

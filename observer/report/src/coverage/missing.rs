@@ -11,6 +11,7 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     all.extend(open_divergences(figures));
     all.extend(unjudged_reads(figures));
     all.extend(unjudged_multi_key_reads(figures));
+    all.extend(unscored_keys(figures));
     all.extend(unread_writes(figures));
     all.extend(undetected_crashes(figures));
     all.extend(incomplete_change(figures));
@@ -130,6 +131,38 @@ fn unjudged_multi_key_reads(figures: &Figures) -> Vec<MissingObservations> {
             let remedy =
                 "let only recorded clients write, or use more seeds in place of a long run";
             all.push(MissingObservations::new(kind, unjudged, cause, remedy));
+        }
+    }
+    all
+}
+
+/// Lists the keys and the reads that the figures about linearizability leave out.
+fn unscored_keys(figures: &Figures) -> Vec<MissingObservations> {
+    let Some(atomicity) = figures.atomicity.known() else {
+        return Vec::new();
+    };
+    let mut all = Vec::new();
+    for (keys, cause, remedy) in [
+        (
+            atomicity.with_siblings,
+            "the figure leaves out the keys of which a read returned siblings",
+            "set the goal on `stale`, or use a versioning that keeps one value",
+        ),
+        (
+            atomicity.unexplained + atomicity.late,
+            "the figure leaves out reads that returned a value which no remembered write explains",
+            "set the goal on `stale`",
+        ),
+    ] {
+        if keys > 0 {
+            all.extend([
+                MissingObservations::new(ObservationKind::KeyLinearizability, keys, cause, remedy),
+                MissingObservations::uncounted(
+                    ObservationKind::ValueLinearizability,
+                    cause,
+                    remedy,
+                ),
+            ]);
         }
     }
     all

@@ -49,10 +49,11 @@ fn in_phase(phase: &str, own: &Chances, coverage: &Coverage) -> Chances {
     let means_all_faults = [FAULTS, THE_FAULT].contains(&phase) && !own.faults.contains_key(phase);
     let mut chances = coverage.of(Chance::Event);
     for fault in own.faults.keys() {
-        let other_phases = coverage.other_phases.get(fault);
-        let is_in_phase = means_all_faults
-            || fault == phase
-            || other_phases.is_some_and(|phases| phases.contains(phase));
+        let mut phases = [&coverage.other_phases, &coverage.named_phases]
+            .into_iter()
+            .filter_map(|by_fault| by_fault.get(fault));
+        let is_in_phase =
+            means_all_faults || fault == phase || phases.any(|phases| phases.contains(phase));
         if is_in_phase && let Some(gap) = own.gap_under(fault) {
             chances.withdraw(Some(fault), gap);
         }
