@@ -15,6 +15,7 @@ mod machines;
 mod moving;
 mod negative;
 mod newest_result;
+mod observer_cases;
 mod overload;
 mod plots;
 mod plotted_numbers;
