@@ -15,6 +15,7 @@ mod large_input;
 mod lean;
 mod maintenance;
 mod manual;
+mod observer_laws;
 mod over_time;
 mod predictions;
 mod questions;

@@ -1,0 +1,76 @@
+//! The law that what has not ended yet is not left out, so that a longer `settle` reverses no verdict.
+
+use super::Findings;
+use super::plans::DrawnPlan;
+use super::run::SimulatedRun;
+use tidemark_core::event::{Event, OperationStatus};
+use tidemark_core::message::Method;
+use tidemark_metrics::definition::{Law, Subject};
+use tidemark_verdict::Outcome::{Broken, Held};
+
+pub(super) fn check(drawn: &DrawnPlan, long: &SimulatedRun) -> Findings {
+    let mut findings = Findings::default();
+    let settle = ["5ms", "60ms", "300ms"][drawn.plan.seed as usize % 3];
+    let short = drawn.changed(|table| table["settle"] = settle.into());
+    let short = SimulatedRun::of(&short.unwrap());
+
+    // What an open operation will return, or will do to the store, begins only after the shorter run.
+    let has_open_operations = has_late_store(&short, long)
+        || (short.operations())
+            .any(|operation| operation.status_code() == OperationStatus::Cancelled);
+    // The longer run often leaves a goal on lost writes unjudged, so compare the figures too: what is lost does not come back.
+    let [early, late] = [&short, long].map(|run| {
+        run.figures
+            .lost_writes
+            .known()
+            .map(|writes| writes.lost.count)
+    });
+    findings.require(
+        has_open_operations || early <= late,
+        "lost writes that come back",
+        || format!("{early:?}, then {late:?}"),
+    );
+
+    // Some workloads follow a late answer with further reads, and a change of the members can begin at any time.
+    let begun = |run: &SimulatedRun| {
+        (
+            run.figures.whole.reads_available.of,
+            Vec::from_iter(run.figures.faults.iter().map(|fault| fault.from_s)),
+            run.figures.member_changes.len(),
+        )
+    };
+    if begun(long) != begun(&short) {
+        return findings;
+    }
+    for goal in short.goals_that_could_tell_from(long) {
+        let figure = goal.figure();
+        let is_about_service = matches!(
+            figure.subject(),
+            Subject::Availability | Subject::Latency | Subject::Throughput | Subject::Recovery
+        );
+        if has_open_operations && !is_about_service {
+            continue;
+        }
+        for (law, reversal, kind) in [
+            (Law::SettlingKeepsPass, [Held, Broken], "an early pass"),
+            (Law::SettlingKeepsMiss, [Broken, Held], "an early miss"),
+        ] {
+            if goal.is_subject_to(law) {
+                let subject = format!("{kind} of {}", figure.stem());
+                findings.require(goal.outcomes != reversal, &subject, || goal.text());
+            }
+        }
+    }
+    findings
+}
+
+/// True if the shorter run has lost writes, and ends while an operation's own messages are still on their way to a replica, although its
+/// client is no longer waiting. They may bring back a lost write, or replace it. Hints and repairs do not count.
+fn has_late_store(short: &SimulatedRun, long: &SimulatedRun) -> bool {
+    let end = short.events.last().map(Event::at);
+    let is_late = |event: &Event| {
+        matches!(event, Event::Stored(stored)
+            if Some(stored.at) > end && matches!(stored.method, Method::Put | Method::Store | Method::Append))
+    };
+    short.value("lost_writes") > Some(0.0) && long.events.iter().any(is_late)
+}
