@@ -168,7 +168,9 @@ pub fn measure(
                 copied,
             })
         };
-    let weight = |nodes: &[NodeId]| nodes.iter().map(|node| plan.weight(*node)).sum::<f64>();
+    let topology = plan.topology();
+    let weight =
+        |nodes: &[NodeId]| -> f64 { nodes.iter().map(|node| topology.place(*node).weight).sum() };
     let total_weight = weight(members.nodes());
     let mut changes = Vec::new();
     if join > 0 {

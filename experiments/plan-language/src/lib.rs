@@ -66,7 +66,6 @@ use tidemark_core::id::NodeId;
 use tidemark_core::registry::{OptionError, Options, Promise};
 use tidemark_core::span::Span;
 use tidemark_metrics::judge::ConflictModel;
-use tidemark_network::site::with_zones;
 use tidemark_network::{NetworkSpec, RuleSpec};
 use tidemark_replica::admission::AdmissionOptions;
 use tidemark_replica::config::{Config, StrategyChoice};
@@ -359,7 +358,7 @@ impl Plan {
             spares: self.spares(),
             handover: self.handover.clone(),
             gateways: self.gateways(),
-            zones: self.zones(),
+            zones: self.topology().zones().clone(),
             partitioner: self.partitioner.clone(),
             versioning: self.versioning_with_retry_window(),
             membership: self.membership.clone(),
@@ -399,7 +398,7 @@ impl Plan {
         NetworkSpec {
             participants,
             spares: self.spares(),
-            sites: with_zones(&self.cluster.sites, &self.cluster.zones),
+            sites: self.topology().to_list(),
             time_scale: self.time_scale,
             network: self.network.clone(),
             fault: rules.collect(),

@@ -128,7 +128,7 @@ fn show(arguments: &ShowArguments) -> anyhow::Result<()> {
 
 /// The figures as JSON. Each node also has its zone, if the plan has zones.
 fn with_zones(figures: &RingFigures, plan: &Plan) -> serde_json::Value {
-    let zones = plan.zones();
+    let zones = plan.topology().zones().clone();
     let mut json = json!(figures);
     if !zones.is_empty() {
         for (index, shares) in figures.nodes.iter().enumerate() {
@@ -149,7 +149,7 @@ fn text(figures: &RingFigures, plan: &Plan) -> anyhow::Result<String> {
         let [first, copies, load] = [shares.first, shares.copies, shares.load].map(format_value);
         [name, first, copies, load]
     };
-    let zones = plan.zones();
+    let zones = plan.topology().zones().clone();
     let name = |node| match zones.name(node) {
         "" => node.to_string(),
         zone => format!("{node} in {}", escaped(zone)),

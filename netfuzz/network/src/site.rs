@@ -1,7 +1,6 @@
 //! Sites as the targets of rules: which participants are in a site, and links whose ends may be sites.
 //!
-//! A zone, such as `eu-west-1/a`, can stand wherever a site can. If sites have zones, [`NetworkSpec::sites`] lists the zones, and a site
-//! consists of the zones that begin with its name.
+//! A zone, such as `eu-west-1/a`, can stand wherever a site can.
 
 use crate::selector::{EndpointPattern, LinkPattern};
 use crate::spec::NetworkSpec;
@@ -11,6 +10,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 use tidemark_core::id::{NodeId, Role};
+use tidemark_core::topology::Topology;
 
 /// A participant, or all participants of a site. A name like `n1` always means the participant, even if a site has that name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,11 +21,11 @@ pub(crate) enum NodeOrSite {
 }
 
 impl NodeOrSite {
-    /// Returns `true` if `id` is this participant, or is in this site. `sites` lists the sites of the cluster.
-    pub(crate) fn contains(&self, id: NodeId, sites: &[String]) -> bool {
+    /// Returns `true` if `id` is this participant, or is in this site.
+    pub(crate) fn contains(&self, id: NodeId, topology: &Topology) -> bool {
         match self {
             Self::One(participant) => *participant == id,
-            Self::Site(site) => is_in(id, site, sites),
+            Self::Site(site) => topology.place(id).is_in(site),
         }
     }
 }
@@ -112,11 +112,11 @@ impl SiteLink {
         })
     }
 
-    /// Returns `true` if the link from `from` to `to` matches. `sites` lists the sites of the cluster.
-    pub(crate) fn matches(&self, from: NodeId, to: NodeId, sites: &[String]) -> bool {
+    /// Returns `true` if the link from `from` to `to` matches.
+    pub(crate) fn matches(&self, from: NodeId, to: NodeId, topology: &Topology) -> bool {
         self.0.iter().zip([from, to]).all(|(end, id)| match end {
             SiteEnd::Plain(end) => end.matches(id),
-            SiteEnd::Site(site) => is_in(id, site, sites),
+            SiteEnd::Site(site) => topology.place(id).is_in(site),
         })
     }
 }
@@ -184,7 +184,8 @@ impl JsonSchema for SiteLink {
 
 /// Returns the participants of a site, in the order of `spec`.
 pub fn participants<'a>(site: &'a str, spec: &'a NetworkSpec) -> impl Iterator<Item = NodeId> + 'a {
-    let is_in_site = move |id: &NodeId| is_in(*id, site, &spec.sites);
+    let topology = spec.topology();
+    let is_in_site = move |id: &NodeId| topology.place(*id).is_in(site);
     spec.participants.iter().copied().filter(is_in_site)
 }
 
@@ -193,7 +194,7 @@ pub fn check_site(name: &str, spec: &NetworkSpec) -> Result<(), String> {
     if participants(name, spec).next().is_some() {
         return Ok(());
     }
-    Err(if site_names(spec).contains(&name) {
+    Err(if spec.topology().names().any(|known| known == name) {
         format!("the site {name:?} is empty, because there are more sites than participants")
     } else if spec.sites.is_empty() {
         format!(
@@ -210,35 +211,8 @@ pub fn check_site(name: &str, spec: &NetworkSpec) -> Result<(), String> {
 /// Returns the names of all sites, and then those of their zones.
 #[doc(hidden)]
 #[must_use]
-pub fn site_names(spec: &NetworkSpec) -> Vec<&str> {
-    let listed = spec.sites.iter().map(String::as_str);
-    let mut names = Vec::new();
-    for name in listed.clone().map(without_zone).chain(listed) {
-        if !names.contains(&name) {
-            names.push(name);
-        }
-    }
-    names
-}
-
-/// Combines sites and zones into the list for [`NetworkSpec::sites`], in which every site has every zone. If one list is empty, it returns
-/// the other.
-///
-/// The sites `a`, `b` and the zones `1`, `2` give `a/1`, `b/1`, `a/2`, `b/2`. Participants are assigned round-robin, so in this order
-/// adding zones moves no participant to another site.
-#[doc(hidden)]
-#[must_use]
-pub fn with_zones(sites: &[String], zones: &[String]) -> Vec<String> {
-    if sites.is_empty() || zones.is_empty() {
-        return [sites, zones].concat();
-    }
-    let in_each_site = |zone| sites.iter().map(move |site| format!("{site}/{zone}"));
-    zones.iter().flat_map(in_each_site).collect()
-}
-
-/// Strips the zone from a name like `eu-west-1/a`, and returns the site. A name without a zone is returned as it is.
-pub(crate) fn without_zone(name: &str) -> &str {
-    name.rsplit_once('/').map_or(name, |(site, _)| site)
+pub fn site_names(spec: &NetworkSpec) -> Vec<String> {
+    spec.topology().names().map(str::to_owned).collect()
 }
 
 /// Describes links in words. If they include all links from or to a site, these are described by the site's name.
@@ -266,12 +240,15 @@ fn widest_site_link(
     spec: &NetworkSpec,
 ) -> Option<SiteLink> {
     // The site comes before the zone and the end itself, so the widest candidate is tried first.
+    let topology = spec.topology();
     let candidates = |end: EndpointPattern| {
-        let zone = match end {
-            EndpointPattern::One(id) => listed_site(id, &spec.sites),
+        let place = match end {
+            EndpointPattern::One(id) => Some(topology.place(id)),
             EndpointPattern::Anyone | EndpointPattern::Role(_) => None,
         };
-        let names = zone.map(without_zone).into_iter().chain(zone);
+        let names = place
+            .into_iter()
+            .flat_map(|place| place.site.into_iter().chain(place.zone));
         names
             .map(|name| SiteEnd::Site(name.to_owned()))
             .chain([SiteEnd::Plain(end)])
@@ -292,15 +269,4 @@ fn widest_site_link(
         }
     }
     None
-}
-
-/// Returns `true` if a participant is in the site or the zone called `name`.
-fn is_in(id: NodeId, name: &str, sites: &[String]) -> bool {
-    listed_site(id, sites).is_some_and(|listed| listed == name || without_zone(listed) == name)
-}
-
-/// Returns the entry of `sites` that a participant is in; `None` if there are none. Participants are assigned round-robin, by their numbers.
-fn listed_site(id: NodeId, sites: &[String]) -> Option<&str> {
-    let index = usize::from(id.number()).checked_sub(1)?;
-    Some(&sites[index.checked_rem(sites.len())?])
 }

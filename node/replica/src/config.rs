@@ -8,13 +8,13 @@ use crate::partitioner::{MemberList, Partitioner};
 use crate::replication::log::{LogOptions, Placement};
 use crate::replication::quorum::QuorumOptions;
 use crate::replication::stream::StreamOptions;
-use crate::sites::{ReplicasPerSite, SiteAwarePartitioner, Sites, per_site};
+use crate::sites::{ReplicasPerSite, SiteAwarePartitioner, per_site};
 use crate::storage::{Storage, modelled};
 use crate::versioning::Versioning;
 use crate::{deletion, negative, partitioner, replication, storage};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -24,6 +24,7 @@ use tidemark_core::registry::{
     Entry, OptionError, Options, Promise, UnknownKind, current_name, find, parse,
 };
 use tidemark_core::span::Span;
+use tidemark_core::topology::Locations;
 
 /// A strategy, chosen by name, with its options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,6 +103,13 @@ impl StrategyChoice {
         parse(&self.options).ok()
     }
 
+    /// The weights that the options of this partitioner give to nodes.
+    #[must_use]
+    pub fn weights(&self) -> BTreeMap<NodeId, f64> {
+        let weights = self.options.get("weights").map(BTreeMap::deserialize);
+        weights.and_then(Result::ok).unwrap_or_default()
+    }
+
     /// True if this is a built-in replication strategy that keeps a replicated log.
     fn has_log(&self) -> bool {
         let entry = find("replication", replication::ENTRIES, &self.kind);
@@ -127,8 +135,8 @@ pub struct Config {
     /// The gateways, which coordinate requests and hold no keys.
     pub gateways: Vec<NodeId>,
     /// The zones of all sites, in the order in which nodes are assigned to them. Empty if there are none.
-    #[serde(default, skip_serializing_if = "Sites::is_empty")]
-    pub zones: Sites,
+    #[serde(default, skip_serializing_if = "Locations::is_empty")]
+    pub zones: Locations,
     /// The strategy that decides which nodes hold a key.
     pub partitioner: StrategyChoice,
     /// The strategy that orders the versions of a key.
@@ -206,7 +214,7 @@ pub(crate) struct PlacementConfig {
     log: Option<StrategyChoice>,
     /// The number of replicas in each site, if replicas are placed by site or by zone.
     quotas: Option<ReplicasPerSite>,
-    zones: Sites,
+    zones: Locations,
 }
 
 impl PlacementConfig {

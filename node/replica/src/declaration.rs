@@ -2,12 +2,12 @@
 //!
 //! A resolved plan keeps this among the options, so its results can be judged by a program that lacks the strategy.
 
-use crate::sites::Sites;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tidemark_core::registry::Options;
 use tidemark_core::span::Span;
+use tidemark_core::topology::Locations;
 
 /// What a strategy guarantees. `tidemark fuzz` and `tidemark test` check it. No promise covers data that a node lost with its storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -124,8 +124,8 @@ pub struct Declaration {
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub n: Value,
     /// The cluster's sites.
-    #[serde(default, skip_serializing_if = "Sites::is_empty")]
-    pub sites: Sites,
+    #[serde(default, skip_serializing_if = "Locations::is_empty")]
+    pub sites: Locations,
     /// How long clients wait for a reply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Span>,

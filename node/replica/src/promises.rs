@@ -33,11 +33,7 @@ pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     );
 
     // A replacement has its own weight, and so may get more or fewer keys than the node that it replaces.
-    let weights = config.partitioner.options.get("weights");
-    if weights
-        .and_then(|weights| weights.as_object())
-        .is_some_and(|weights| !weights.is_empty())
-    {
+    if !config.partitioner.weights().is_empty() {
         promises.remove(&Promise::ReplacesInPlace);
     }
 

@@ -1,54 +1,29 @@
-//! Which site and zone a node is in, and the placement of a key's replicas by site and zone.
+//! The placement of a key's replicas by site and zone.
 //!
 //! Reference: Apache Cassandra, `NetworkTopologyStrategy`, which calls sites data centres, and zones racks.
 
 use crate::partitioner::{Partitioner, PreferenceList};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize as _;
 use serde_json::Value;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Options;
+use tidemark_core::topology::Locations;
 
-/// The names of a cluster's sites (data centres). Nodes, gateways and clients are assigned to them round-robin, by their numbers: with two
-/// sites, n1 and n3 are in the first. An empty list means that everything is in one site.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sites(Vec<String>);
+/// The name of the replication option that lists the sites. A plan sets them in `cluster.sites`.
+pub const SITES_OPTION: &str = "sites";
 
-impl Sites {
-    /// The name of the replication option that lists the sites. A plan sets them in `cluster.sites`.
-    pub const KEY: &str = "sites";
-
-    pub fn new(names: Vec<String>) -> Self {
-        Self(names)
-    }
-
-    /// The sites in a replication strategy's options.
-    pub(crate) fn of(options: &Options) -> Self {
-        let sites = options.get(Self::KEY).map(Self::deserialize);
-        sites.and_then(Result::ok).unwrap_or_default()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// The name of a participant's site; empty if there are no sites.
-    pub fn name(&self, id: NodeId) -> &str {
-        let index = usize::from(id.number().saturating_sub(1)).checked_rem(self.0.len());
-        index.map_or("", |index| &self.0[index])
-    }
-
-    /// True if both participants are in the same site.
-    pub fn are_together(&self, first: NodeId, second: NodeId) -> bool {
-        self.name(first) == self.name(second)
-    }
+/// The sites in a replication strategy's options.
+pub(crate) fn sites_in(options: &Options) -> Locations {
+    let sites = options.get(SITES_OPTION).map(Locations::deserialize);
+    sites.and_then(Result::ok).unwrap_or_default()
 }
 
 /// How many replicas of every key each site has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReplicasPerSite {
-    sites: Sites,
+    sites: Locations,
     /// Each site's name, and its number of replicas.
     replicas: Vec<(String, usize)>,
 }
@@ -58,14 +33,14 @@ impl ReplicasPerSite {
     pub(crate) fn of(options: &Options) -> Option<Self> {
         Some(Self {
             replicas: per_site(options.get("n")?)?,
-            sites: Some(Sites::of(options)).filter(|sites| !sites.is_empty())?,
+            sites: Some(sites_in(options)).filter(|sites| !sites.is_empty())?,
         })
     }
 
     /// One quota of `n` replicas for the whole cluster, as if it were a single site.
     pub(crate) fn in_total(n: usize) -> Self {
         Self {
-            sites: Sites::default(),
+            sites: Locations::default(),
             replicas: vec![(String::new(), n)],
         }
     }
@@ -86,7 +61,7 @@ pub(crate) struct SiteAwarePartitioner {
     ring: Box<dyn Partitioner>,
     quotas: ReplicasPerSite,
     /// The zone of each node. Without zones, a whole site counts as one zone.
-    zones: Sites,
+    zones: Locations,
     /// How many replicas of a key each site takes, before any are chosen. The order is that of the sites in `quotas`.
     rooms: SmallVec<[Room; 4]>,
     member_count: usize,
@@ -104,7 +79,7 @@ impl SiteAwarePartitioner {
     pub(crate) fn new(
         ring: Box<dyn Partitioner>,
         quotas: ReplicasPerSite,
-        zones: Sites,
+        zones: Locations,
         members: &[NodeId],
     ) -> Self {
         // Only zones with members count. So a zone takes further replicas once another has lost its last member.
@@ -193,11 +168,11 @@ mod tests {
     /// each replica.
     fn check(ring: &'static [u16], zones: &str, per_site: usize, expected: &str) {
         let quotas = ReplicasPerSite {
-            sites: Sites::new(vec!["one".to_owned(), "two".to_owned()]),
+            sites: vec!["one".to_owned(), "two".to_owned()].into(),
             replicas: vec![("one".to_owned(), per_site), ("two".to_owned(), per_site)],
         };
         let members = Vec::from_iter(BTreeSet::from_iter(ring.iter().copied().map(NodeId::node)));
-        let zones = Sites::new(zones.chars().map(String::from).collect());
+        let zones = Vec::from_iter(zones.chars().map(String::from)).into();
         let placement =
             SiteAwarePartitioner::new(Box::new(GivenRing(ring)), quotas, zones, &members);
         assert_eq!(expected.split(' ').count(), ring.len());

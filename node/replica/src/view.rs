@@ -6,10 +6,10 @@
 use crate::membership_config::{MembershipConfig, PendingChange};
 use crate::partitioner::cache::PreferenceCache;
 use crate::partitioner::{MemberList, Partitioner, PreferenceList};
-use crate::sites::Sites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Locations;
 
 /// One node's view of the cluster.
 pub struct ClusterView {
@@ -37,7 +37,7 @@ pub struct ClusterView {
     pub(crate) unreachable: BTreeSet<NodeId>,
     /// The members that have been believed down for long enough to be removed.
     pub(crate) dead: BTreeSet<NodeId>,
-    pub(crate) sites: Sites,
+    pub(crate) sites: Locations,
     /// True if N is given for each site, so that every site has its own number of replicas.
     pub(crate) is_by_site: bool,
 }
@@ -83,7 +83,7 @@ impl ClusterView {
             removes_dead_members: false,
             unreachable: BTreeSet::new(),
             dead: BTreeSet::new(),
-            sites: Sites::default(),
+            sites: Locations::default(),
             is_by_site: false,
         };
         view.adopt_members(members_config)?;

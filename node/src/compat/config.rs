@@ -81,7 +81,7 @@ released_struct! {
         admission: AdmissionOptions,
         detail: DetailLevel,
     }
-    refuses { selection: None, zones: tidemark_replica::sites::Sites::default(), }
+    refuses { selection: None, zones: tidemark_core::topology::Locations::default(), }
 }
 
 released_traits!(Config: Deserialize);

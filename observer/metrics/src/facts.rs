@@ -10,6 +10,7 @@ use crate::oracle::Oracle;
 use crate::phases::Window;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Operation, OperationKind};
+use tidemark_core::topology::Locations;
 use tidemark_history::Correction;
 
 /// Facts about a run that its events do not contain.
@@ -69,6 +70,15 @@ impl RunFacts {
     #[must_use]
     pub fn has_causes(&self) -> bool {
         self.detail == DetailLevel::All && self.runs(&OptionalMetric::Causes)
+    }
+
+    /// The sites that get figures of their own. There are none unless the plan has at least two.
+    pub(crate) fn compared_sites(&self) -> Locations {
+        let sites = Locations::from(self.sites.clone());
+        if sites.names().len() < 2 {
+            return Locations::default();
+        }
+        sites
     }
 
     /// True if this operation is a [closing read](Self::has_closing_reads).

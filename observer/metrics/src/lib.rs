@@ -35,7 +35,6 @@ mod phases;
 mod replica_contents;
 pub mod ring;
 pub mod rows;
-mod site;
 pub mod tally;
 pub mod timeline;
 mod unfinished;

@@ -53,7 +53,6 @@ use crate::metric::{Metric, ObservedEvent, PlainMetrics, freshness};
 use crate::multi_key::{MultiKeyVerdict, PartCollector, WholeOperation};
 use crate::phases::Phases;
 use crate::replica_contents::ReplicaContents;
-use crate::site::Sites;
 use parts::excluded;
 use stale_reads::StaleReads;
 use std::io::Read;
@@ -61,6 +60,7 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
+use tidemark_core::topology::Locations;
 use tidemark_history::{ClockFigures, EventReader, FILES, HistoryError, clocks};
 use tidemark_stats::lookup::memory;
 use windows::WindowObservers;
@@ -123,7 +123,7 @@ pub struct RunObserver {
     /// How long metrics remember what later events may refer to.
     memory: Duration,
     phases: Phases,
-    sites: Sites,
+    sites: Locations,
     judge: StalenessJudge,
     /// Tracks the causal dependencies between writes. `None` if the run computes only the figures in its plan, and none of them needs this.
     chains: Option<DependencyTracker>,
@@ -179,7 +179,7 @@ impl RunObserver {
     /// Starts without any events.
     #[must_use]
     pub fn new(facts: RunFacts) -> Self {
-        let sites = &facts.sites;
+        let sites = facts.compared_sites();
         let clocks = clocks::figures(&facts.corrections);
         let time_scale = facts.time_scale;
         let ages = oracles::ages(&facts.oracles);
@@ -194,10 +194,10 @@ impl RunObserver {
         Self {
             max_detail: selection.map_or(DetailLevel::All, |_| facts.detail),
             sides: PartitionSides::new(&facts.sides),
-            sites: Sites::new(sites),
+            sites: sites.clone(),
             per_node: PerNode::default(),
-            per_site: PerSite::new(Sites::new(sites)),
-            remote_visible: RemoteVisibility::new(Sites::new(sites)),
+            per_site: PerSite::new(sites.clone()),
+            remote_visible: RemoteVisibility::new(sites),
             atomicity: runs(OptionalMetric::Atomicity)
                 .then(|| Atomicity::new(clocks::error_ms(&clocks))),
             clocks,

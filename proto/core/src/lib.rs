@@ -28,6 +28,7 @@ pub mod status;
 #[cfg(feature = "rpc")]
 pub mod tap;
 pub mod time;
+pub mod topology;
 
 /// The types that the `.proto` files define. Clients and servers need feature `rpc`.
 #[allow(

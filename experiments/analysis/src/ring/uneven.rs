@@ -3,6 +3,7 @@
 use super::ReplicaCount;
 use std::collections::BTreeMap;
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Place;
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::client::RoutingPolicy;
 use tidemark_plan_language::request::{InsertOrder, RecordNames};
@@ -44,8 +45,8 @@ pub fn uneven_ring<'a>(plans: impl IntoIterator<Item = &'a Plan>, seeds: &[u64])
 /// small zone still hold more than an even share.
 #[must_use]
 pub fn unequal_zones(plan: &Plan) -> Option<String> {
-    let zones = plan.zones();
-    if zones.is_empty() || plan.system.kind != OWN {
+    let topology = plan.topology();
+    if topology.zones().is_empty() || plan.system.kind != OWN {
         return None;
     }
     let nodes = plan.nodes();
@@ -55,10 +56,11 @@ pub fn unequal_zones(plan: &Plan) -> Option<String> {
     // Whole zones are compared, because chance alone makes single nodes differ.
     let mut loads: BTreeMap<&str, ZoneLoad> = BTreeMap::new();
     for NodeShare { node, share } in shares {
-        let load = loads.entry(zones.name(node)).or_default();
-        load.site = compared_site(plan, node);
+        let place = topology.place(node);
+        let load = loads.entry(place.zone?).or_default();
+        load.site = compared_site(plan, place);
         load.nodes += 1;
-        load.weight += plan.weight(node);
+        load.weight += place.weight;
         load.share += share;
     }
     let pairs = loads
@@ -73,7 +75,7 @@ pub fn unequal_zones(plan: &Plan) -> Option<String> {
         .max_by(|left, right| ratio(left).total_cmp(&ratio(right)))?;
     let [high, low] = [full, other].map(|load| percent(load.share / load.weight));
     let [full_size, other_size] = [full, other].map(ZoneLoad::size);
-    let has_weights = nodes.iter().any(|node| plan.weight(*node) != 1.0);
+    let has_weights = nodes.iter().any(|node| topology.place(*node).weight != 1.0);
     let unit = if has_weights {
         "a unit of weight"
     } else {
@@ -88,7 +90,7 @@ pub fn unequal_zones(plan: &Plan) -> Option<String> {
 /// The nodes of one zone taken together.
 #[derive(Default)]
 struct ZoneLoad<'a> {
-    site: Option<&'a String>,
+    site: Option<&'a str>,
     nodes: u64,
     weight: f64,
     /// The sum of the shares of all keys that the nodes hold.
@@ -109,10 +111,8 @@ impl ZoneLoad<'_> {
 
 /// Returns the node's site if the plan sets the number of replicas per site. Sites may then differ by design, so the node's share of keys
 /// is compared only within its site. `None` means that the node is compared with all nodes.
-fn compared_site(plan: &Plan, node: NodeId) -> Option<&String> {
-    let sites = &plan.cluster.sites;
-    let site = sites.get(usize::from(node.number() - 1) % sites.len().max(1))?;
-    plan.has_replicas_per_site().then_some(site)
+fn compared_site<'a>(plan: &Plan, place: Place<'a>) -> Option<&'a str> {
+    place.site.filter(|_| plan.has_replicas_per_site())
 }
 
 /// True if the plan's ring can be uneven. Other stores and logs place keys themselves. Rendezvous hashing and rings with many tokens are
@@ -142,9 +142,13 @@ fn sentence(plan: &Plan, seed: u64) -> Option<String> {
     config.seed = seed;
     let ring = partitioner(&config).ok()?;
     let nodes = plan.nodes();
-    let weights = BTreeMap::from_iter(nodes.iter().map(|node| (*node, plan.weight(*node))));
-    let sites = BTreeMap::from_iter(nodes.iter().map(|node| (*node, compared_site(plan, *node))));
-    let per_weight = |held: &NodeShare| held.share / weights[&held.node];
+    let topology = plan.topology();
+    let sites = BTreeMap::from_iter(
+        nodes
+            .iter()
+            .map(|node| (*node, compared_site(plan, topology.place(*node)))),
+    );
+    let per_weight = |held: &NodeShare| held.share / topology.place(held.node).weight;
     let sampled = |n: usize, role: &str, keys: usize| {
         let shares = shares(&*ring, &nodes, n, keys);
         let pairs = shares.iter().filter_map(|high| {

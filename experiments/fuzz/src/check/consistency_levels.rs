@@ -23,7 +23,6 @@ use tidemark_metrics::judge::{ConflictModel, GuaranteeResult, StalenessJudge, Ve
 use tidemark_plan_language::Plan;
 use tidemark_replica::promises::LevelPromise;
 use tidemark_replica::refusals::RefusalReason;
-use tidemark_replica::sites::Sites;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
 /// Checks a promise of a consistency level, leaving out the parts of the run that are outside the promise's conditions.
@@ -102,7 +101,7 @@ fn check_without_exclusions(trial: &TrialRun<'_>, promise: LevelPromise) -> Chec
             check_freshness(trial, |_, _| true)
         }
         LevelPromise::FreshWithinSite => {
-            let sites = Sites::new(plan.cluster.sites.clone());
+            let sites = plan.topology().sites().clone();
             let site_of =
                 |operation: &Operation| operation.coordinator.map(|node| sites.name(node));
             let site_by_id: BTreeMap<_, _> = trial

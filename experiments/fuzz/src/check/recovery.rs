@@ -18,7 +18,6 @@ use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, OperationStatus};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_replica::session::CatchUpPolicy;
-use tidemark_replica::sites::Sites;
 use tidemark_verdict::NotJudgedReason;
 
 /// Checks that requests succeed once all faults have ended. A failure is excused if the plan or the faults explain it.
@@ -182,7 +181,7 @@ fn small_site(
         .remove(&failure.key)
         .unwrap_or_default();
     let members = last_members(plan);
-    let sites = Sites::new(plan.cluster.sites.clone());
+    let sites = plan.topology().sites().clone();
     holders.retain(|node| members.nodes().contains(node));
     let is_small = |site: &String| {
         holders

@@ -10,7 +10,6 @@ use tidemark_metrics::judge::ConflictModel;
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::declaration::ReplicaPlacement;
 use tidemark_replica::replication::quorum::ReadSet;
-use tidemark_replica::sites::Sites;
 use tidemark_store_interface::system::OWN;
 
 impl Plan {
@@ -30,7 +29,7 @@ impl Plan {
             }
             _ => self.cluster.nodes.into(),
         };
-        declared.sites = Sites::new(sites);
+        declared.sites = sites.into();
         declared.timeout = Some(self.client.timeout);
         let mut choice = self.replication.clone();
         declared.write_to(&mut choice.options);

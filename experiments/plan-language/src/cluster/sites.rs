@@ -8,11 +8,11 @@ use std::borrow::Cow;
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Options;
-use tidemark_network::site::with_zones;
+use tidemark_core::topology::Topology;
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::replication::ENTRIES;
 use tidemark_replica::replication::stream::StreamOptions;
-use tidemark_replica::sites::{Sites, per_site};
+use tidemark_replica::sites::{SITES_OPTION, per_site};
 use tidemark_store_interface::system::OWN;
 
 impl Plan {
@@ -35,7 +35,7 @@ impl Plan {
             let one_per_site: Options = sites.iter().map(|site| (site.clone(), 1.into())).collect();
             choice.options.insert("n".to_owned(), one_per_site.into());
         }
-        choice.options.insert(Sites::KEY.to_owned(), sites.into());
+        choice.options.insert(SITES_OPTION.to_owned(), sites.into());
         Cow::Owned(choice)
     }
 
@@ -71,21 +71,19 @@ impl Plan {
             .is_some_and(Value::is_object)
     }
 
-    /// The zones of all sites by their full names, like `us-east-1/a`. Empty if the cluster has none.
+    /// The site, the zone and the weight of every participant.
     #[must_use]
-    pub fn zones(&self) -> Sites {
-        if self.cluster.zones.is_empty() {
-            return Sites::default();
-        }
-        Sites::new(with_zones(&self.cluster.sites, &self.cluster.zones))
+    pub fn topology(&self) -> Topology {
+        Topology::new(&self.cluster.sites, &self.cluster.zones)
+            .with_weights(self.partitioner.weights())
     }
 
     /// The number of nodes that hold keys in this site.
     pub(crate) fn nodes_in(&self, site: &str) -> usize {
-        let sites = Sites::new(self.cluster.sites.clone());
+        let topology = self.topology();
         self.nodes()
             .into_iter()
-            .filter(|node| sites.name(*node) == site)
+            .filter(|node| topology.place(*node).site == Some(site))
             .count()
     }
 }
@@ -137,6 +135,16 @@ fn check_zones(plan: &Plan) -> Option<PlanError> {
             PlanError::new(path, reason)
                 .help("write the zones like [\"a\", \"b\", \"c\"]; every site gets each of them"),
         );
+    }
+    let topology = plan.topology();
+    let is_a_zone = |site: &String| topology.zones().names().contains(site);
+    if let Some(index) = plan.cluster.sites.iter().position(is_a_zone) {
+        let path = at("cluster.sites").index(index);
+        let reason = format!(
+            "{path} is {:?}, which is also the name of a zone; rename the site",
+            plan.cluster.sites[index]
+        );
+        return Some(PlanError::new(path, reason).also(at("cluster.zones")));
     }
     if zones.is_empty() || plan.system.kind != OWN || plan.log().is_none() {
         return None;

@@ -2,29 +2,11 @@
 
 use crate::Plan;
 use crate::errors::at;
-use serde::Deserialize as _;
 use std::collections::BTreeMap;
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_core::id::NodeId;
 use tidemark_network::selector::check_participant;
 use tidemark_store_interface::system::OWN;
-
-impl Plan {
-    /// The weights that the plan gives to nodes.
-    #[must_use]
-    pub fn weights(&self) -> BTreeMap<NodeId, f64> {
-        let weights = self.partitioner.options.get("weights");
-        weights
-            .and_then(|weights| BTreeMap::deserialize(weights).ok())
-            .unwrap_or_default()
-    }
-
-    /// The weight of a node, which is 1 unless the plan sets another.
-    #[must_use]
-    pub fn weight(&self, node: NodeId) -> f64 {
-        self.weights().get(&node).copied().unwrap_or(1.0)
-    }
-}
 
 /// Refuses weights and speeds that name no node of the plan, or that would have no effect.
 pub(crate) fn check(plan: &Plan) -> impl Iterator<Item = PlanError> {
@@ -32,7 +14,7 @@ pub(crate) fn check(plan: &Plan) -> impl Iterator<Item = PlanError> {
 }
 
 fn check_weights(plan: &Plan) -> Option<PlanError> {
-    let weights = plan.weights();
+    let weights = plan.partitioner.weights();
     let places_keys_itself = if plan.system.kind == OWN {
         plan.log().map(|_| &plan.replication.kind)
     } else {

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::NodeId;
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::replication::quorum::{CoordinatorPolicy, QuorumOptions, Quorums, ReadSet};
-use tidemark_replica::sites::Sites;
 use tidemark_stats::words::{counted, level, milliseconds};
 use tidemark_store_interface::system::OWN;
 
@@ -35,7 +34,7 @@ pub fn store(plan: &Plan) -> Vec<String> {
     if cluster.spares > 0 {
         parts.push(counted(cluster.spares.into(), "spare nodes"));
     }
-    parts.extend(unequal("weight", &plan.weights()));
+    parts.extend(unequal("weight", &plan.partitioner.weights()));
     if plan.system.kind == OWN {
         parts.extend(replication(plan));
         parts.extend(service_times(&plan.sim));
@@ -55,28 +54,26 @@ fn unequal(property: &str, values: &BTreeMap<NodeId, f64>) -> Option<String> {
 /// A line for each site or zone with its nodes, such as "eu: n1, n4". Empty unless the cluster has several.
 #[must_use]
 pub fn sites(plan: &Plan) -> Vec<String> {
-    let names = plan.spec().sites;
-    if names.len() <= 1 {
+    let topology = plan.topology();
+    let locations = if topology.zones().is_empty() {
+        topology.sites()
+    } else {
+        topology.zones()
+    };
+    if locations.names().len() <= 1 {
         return Vec::new();
     }
-    let sites = Sites::new(names.clone());
     let line = |name: &String| {
         let own = plan
             .members()
             .into_iter()
-            .filter(|node| sites.name(*node) == name);
+            .filter(|node| locations.name(*node) == name);
         format!(
             "{name}: {}",
             Vec::from_iter(own.map(|node| node.to_string())).join(", ")
         )
     };
-    // A name may be listed several times, to give it more nodes.
-    let mut seen = BTreeSet::new();
-    names
-        .iter()
-        .filter(|name| seen.insert(*name))
-        .map(line)
-        .collect()
+    locations.names().iter().map(line).collect()
 }
 
 /// A legend for the letters N, R and W, which the phrases of [`store`] use. `None` if the plan's store is described without them.

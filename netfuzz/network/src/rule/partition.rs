@@ -12,6 +12,7 @@ use options::{InFlightPolicy, Partition, SplitShape, initial_members};
 use tidemark_core::event::FaultSpan;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_core::topology::Topology;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The rule that cuts links: the options of a partition, together with the participants of the run that they refer to.
@@ -22,7 +23,7 @@ struct ResolvedPartition {
     /// The nodes that hold no keys at the start.
     spares: Vec<NodeId>,
     participants: Vec<NodeId>,
-    sites: Vec<String>,
+    topology: Topology,
     /// True if links with clients are cut too.
     cuts_clients: bool,
 }
@@ -32,7 +33,7 @@ impl ResolvedPartition {
     fn is_among(&self, id: NodeId, targets: &[NodeOrSite]) -> bool {
         targets
             .iter()
-            .any(|target| target.contains(id, &self.sites))
+            .any(|target| target.contains(id, &self.topology))
     }
 
     /// Returns the index of the entry of `groups` that contains this participant.
@@ -44,7 +45,7 @@ impl ResolvedPartition {
     /// Returns the index of the entry of `isolate` that contains this participant; `None` if the participant is not isolated.
     fn isolated_group_of(&self, id: NodeId) -> Option<usize> {
         let mut isolated = self.partition.isolated().iter();
-        isolated.position(|target| target.contains(id, &self.sites))
+        isolated.position(|target| target.contains(id, &self.topology))
     }
 
     /// Builds one side of the partition from the participants for which `is_inside` is true. Clients are included only if the partition
@@ -147,7 +148,7 @@ impl ResolvedPartition {
         let position_in_group = |id: &NodeId| {
             group
                 .iter()
-                .position(|target| target.contains(*id, &self.sites))
+                .position(|target| target.contains(*id, &self.topology))
         };
         side.nodes.sort_by_key(position_in_group);
         side.reached.sort_by_key(position_in_group);
@@ -197,7 +198,7 @@ impl Rule for ResolvedPartition {
         // An isolated site keeps its internal links, but a participant that is isolated by name keeps none.
         let is_isolated = self.isolated_group_of(sender) != self.isolated_group_of(receiver)
             || partition.isolated().contains(&NodeOrSite::One(sender));
-        let matches_link = |link: &SiteLink| link.matches(sender, receiver, &self.sites);
+        let matches_link = |link: &SiteLink| link.matches(sender, receiver, &self.topology);
         is_isolated
             || in_different_groups
             || partition.one_way.iter().flatten().any(matches_link)
@@ -262,7 +263,7 @@ fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
         nodes,
         spares,
         participants: context.spec.participants.clone(),
-        sites: context.spec.sites.clone(),
+        topology: context.spec.topology(),
     }))
 }
 

@@ -3,18 +3,17 @@
 //! Reference: medians between 21 regions of AWS, published by cloudping.co; monthly averages between 11 metros of IBM Cloud to 5 October 2025,
 //! from the documentation of IBM Cloud VPC.
 
-use super::spec::NetworkSpec;
 use super::{Build, BuildResult, LinkState, Rule, RuleContext};
 use crate::draw::MessageRng;
 use crate::fate::Fate;
 use crate::packet::Packet;
-use crate::site::{site_names, without_zone};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use tidemark_core::span::Span;
+use tidemark_core::topology::Locations;
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -63,6 +62,7 @@ impl LatencyMatrix {
 struct RegionDelays {
     /// The rule's description in words.
     about: String,
+    sites: Locations,
     /// The one-way delays, indexed by the sender's site and then by the receiver's.
     delays: Vec<Vec<Duration>>,
 }
@@ -70,8 +70,7 @@ struct RegionDelays {
 impl RegionDelays {
     /// Returns the one-way delay between the sites of two participants.
     fn between(&self, sender: NodeId, receiver: NodeId) -> Duration {
-        // Participants are assigned to the sites round-robin, by their numbers.
-        let site = |id: NodeId| (usize::from(id.number()) - 1) % self.delays.len();
+        let site = |id: NodeId| self.sites.index_of(id).unwrap_or(0);
         self.delays[site(sender)][site(receiver)]
     }
 }
@@ -106,12 +105,9 @@ impl Rule for RegionDelays {
 
 fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
     let Regions { matrix } = parse(options)?;
-    let NetworkSpec {
-        sites, time_scale, ..
-    } = context.spec;
+    let topology = context.spec.topology();
     let names = matrix.names();
     let region_index = |site: &String| {
-        let site = without_zone(site);
         names.iter().position(|name| *name == site).ok_or_else(|| {
             OptionError::new(format!(
                 "sites has {site:?}, which is not a region of this matrix; choose among: {}",
@@ -119,28 +115,26 @@ fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
             ))
         })
     };
+    let (sites, used) = if topology.sites().is_empty() {
+        let all = Vec::from_iter(names.iter().map(|name| (*name).to_owned()));
+        (Locations::from(all), "all regions".to_owned())
+    } else {
+        let sites = topology.sites();
+        (sites.clone(), sites.names().join(", "))
+    };
     // For each site, the index of its region in the matrix.
-    let regions: Vec<usize> = if sites.is_empty() {
-        (0..names.len()).collect()
-    } else {
-        sites.iter().map(region_index).collect::<Result<_, _>>()?
-    };
-    let mut used = site_names(context.spec);
-    used.retain(|name| names.contains(name));
-    let used = if used.is_empty() {
-        "all regions".to_owned()
-    } else {
-        used.join(", ")
-    };
+    let regions = sites.names().iter().map(region_index);
+    let regions: Vec<usize> = regions.collect::<Result<_, _>>()?;
 
     let round_trips_ms = matrix.round_trips_ms();
     let delay = |from: usize, to: usize| {
         // Half of the round trip, in seconds.
         let one_way = Duration::from_secs_f64(round_trips_ms[from][to] / 2e3);
-        Span(one_way).scaled(*time_scale).0
+        Span(one_way).scaled(context.spec.time_scale).0
     };
     Ok(Box::new(RegionDelays {
         about: format!("distances between {used}"),
+        sites,
         delays: regions
             .iter()
             .map(|from| regions.iter().map(|to| delay(*from, *to)).collect())
@@ -165,6 +159,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 mod tests {
     use super::*;
     use crate::draw::LaneSeed;
+    use crate::spec::NetworkSpec;
     use tidemark_core::event::Direction;
 
     /// If this fails, a table has lost a row, a column or a number.

@@ -9,6 +9,7 @@ use std::fmt;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, find, schema};
 use tidemark_core::span::Span;
+use tidemark_core::topology::Topology;
 
 /// The description of a run's network: its participants, its normal conditions, and its faults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -20,7 +21,7 @@ pub struct NetworkSpec {
     #[serde(default)]
     pub spares: Vec<NodeId>,
     /// The names of the sites. Participants are assigned to them round-robin: n1, g1 and c1 are in the first; n2, g2 and c2 in the second.
-    /// A name like `eu-west-1/a` is a zone of the site before the slash.
+    /// If every name has a slash, like `eu-west-1/a`, each is a zone of the site before its last slash.
     #[serde(default)]
     pub sites: Vec<String>,
     /// The factor by which all delays and periods are multiplied; above 0, and 1 by default.
@@ -46,6 +47,13 @@ impl NetworkSpec {
             network: Vec::new(),
             fault: Vec::new(),
         }
+    }
+
+    /// Returns the sites and zones that `sites` describes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn topology(&self) -> Topology {
+        Topology::from_list(&self.sites)
     }
 }
 

@@ -7,9 +7,10 @@ use super::Replica;
 use crate::config::{Config, StrategyChoice, partitioner_of};
 use crate::membership_config::CONFIG_RECORD;
 use crate::partitioner::MemberList;
-use crate::sites::Sites;
+use crate::sites::SITES_OPTION;
 use serde::{Deserialize, Serialize};
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Locations;
 
 /// The settings that can decide where keys belong. They are named as in a plan.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +25,7 @@ pub struct PlacementSettings {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct InitialCluster {
     nodes: Vec<NodeId>,
-    zones: Sites,
+    zones: Locations,
 }
 
 /// What a change of settings does to the placement of keys. A graver change compares greater.
@@ -132,6 +133,6 @@ impl Replica {
 }
 
 /// The options of a replication strategy that affect where keys belong.
-const PLACEMENT_OPTIONS: [&str; 4] = ["n", Sites::KEY, "partitions", "partition_by"];
+const PLACEMENT_OPTIONS: [&str; 4] = ["n", SITES_OPTION, "partitions", "partition_by"];
 /// With this many keys, a change that moves one key in 10,000 is overlooked with a probability of e⁻¹⁰.
 const SAMPLE_KEYS: u32 = 100_000;

@@ -19,7 +19,7 @@ use crate::promises::promises;
 use crate::repair::Repair;
 use crate::replication::Replication;
 use crate::replication::log::check_storage;
-use crate::sites::{ReplicasPerSite, Sites};
+use crate::sites::{ReplicasPerSite, sites_in};
 use crate::storage::Storage;
 use crate::versioning::Versioning;
 use crate::view::ClusterView;
@@ -280,7 +280,7 @@ fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, C
 
     let options = config.replication.placement_options();
     view.removes_dead_members = config.membership.remove_after().is_some();
-    view.sites = Sites::of(options);
+    view.sites = sites_in(options);
     view.is_by_site = ReplicasPerSite::of(options).is_some();
     Ok(view)
 }

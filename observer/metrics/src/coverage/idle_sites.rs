@@ -4,22 +4,22 @@ use super::load_periods::LoadPeriods;
 use crate::definition::{FAULTS, THE_FAULT};
 use crate::facts::RunFacts;
 use crate::metric::RunContext;
-use crate::site::Sites;
 use std::collections::BTreeSet;
 use tidemark_core::event::Operation;
+use tidemark_core::topology::Locations;
 use tidemark_verdict::{Chance, Coverage, MissingObservations, ObservationKind};
 
 /// When the clients of each site sent requests.
 #[derive(Default)]
 pub(super) struct LoadOfSites {
-    sites: Sites,
+    sites: Locations,
     /// By the index of the site.
     periods: Vec<LoadPeriods>,
 }
 
 impl LoadOfSites {
     pub(super) fn new(facts: &RunFacts) -> Self {
-        let sites = Sites::new(&facts.sites);
+        let sites = facts.compared_sites();
         let periods = (sites.names().iter())
             .map(|_| LoadPeriods::new(facts.is_closed_loop, facts.time_scale));
         Self {
@@ -30,7 +30,7 @@ impl LoadOfSites {
 
     /// Adds a request of the measured load that has returned.
     pub(super) fn add(&mut self, request: &Operation) {
-        if let Some(site) = self.sites.of(request.id.issuer()) {
+        if let Some(site) = self.sites.index_of(request.id.issuer()) {
             self.periods[site].add(request);
         }
     }

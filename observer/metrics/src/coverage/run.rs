@@ -16,7 +16,6 @@ use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::multi_key::{Finding, ReadAnomaly};
 use crate::phases::Window;
-use crate::site::Sites;
 use crate::unfinished::RAISE_SETTLE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,6 +24,7 @@ use tidemark_core::event::{
 };
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
+use tidemark_core::topology::Locations;
 use tidemark_stats::lookup::grown;
 use tidemark_verdict::{
     Chance, Coverage, Incident, MissingObservations, MissingValue, ObservationKind, ReasonKind,
@@ -42,7 +42,7 @@ pub(crate) struct RunCoverage {
     /// For each key, whether a write to it has failed. The index is the key's number.
     has_failed_write: Vec<bool>,
     windows: Vec<Window>,
-    sites: Sites,
+    sites: Locations,
     collections: Vec<Collection>,
     /// The prefixes of the collections whose keys no operation has used so far.
     untouched_collections: Vec<String>,
@@ -165,7 +165,7 @@ impl RunCoverage {
                 .iter()
                 .map(|collection| collection.prefix.clone())
                 .collect(),
-            sites: Sites::new(&facts.sites),
+            sites: facts.compared_sites(),
             blocked_clients: facts.is_closed_loop.then(BlockedClients::default),
             hidden_losses: HiddenLosses::new(facts.store),
             ..Self::default()

@@ -3,9 +3,9 @@
 use crate::definition::{FAULTS, THE_FAULT};
 use crate::metric::RunContext;
 use crate::phases::{Phases, Window};
-use crate::site::Sites;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Locations;
 use tidemark_verdict::MissingObservations;
 
 /// A part of a run. Operations with the same scope count for the same figures.
@@ -28,7 +28,7 @@ impl Scope {
         Some(Self {
             phase: parts.phases.place(at)?.phase,
             windows: containing.map(|(index, _)| index).collect(),
-            site: parts.sites.of(client),
+            site: parts.sites.index_of(client),
         })
     }
 
@@ -70,7 +70,7 @@ impl Scope {
 pub(super) struct RunParts<'a> {
     pub(super) phases: &'a Phases,
     pub(super) windows: &'a [Window],
-    pub(super) sites: &'a Sites,
+    pub(super) sites: &'a Locations,
 }
 
 impl RunParts<'_> {

@@ -125,7 +125,8 @@ impl Metric for Cost {
             }
             self.between_nodes += u64::from(message_record.size);
             if self.has_sites
-                && seen.sites.of(message_record.from) != seen.sites.of(message_record.to)
+                && seen.sites.index_of(message_record.from)
+                    != seen.sites.index_of(message_record.to)
             {
                 self.between_sites += u64::from(message_record.size);
             }

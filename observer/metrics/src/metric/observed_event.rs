@@ -6,15 +6,15 @@ use crate::messages::Message;
 use crate::multi_key::{MultiKeyVerdict, WholeOperation};
 use crate::phases::{PhaseAndBlock, Phases};
 use crate::replica_contents::ReplicaContents;
-use crate::site::Sites;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation};
+use tidemark_core::topology::Locations;
 
 /// An event, together with the shared state that metrics need to interpret it.
 pub(crate) struct ObservedEvent<'a> {
     pub(crate) event: &'a Event,
     pub(crate) phases: &'a Phases,
-    pub(crate) sites: &'a Sites,
+    pub(crate) sites: &'a Locations,
     /// How long metrics remember what later events may refer to.
     pub(crate) memory: Duration,
     /// If the event is the return of a measured operation: the phase and time block in which the operation started.

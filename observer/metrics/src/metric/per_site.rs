@@ -6,9 +6,9 @@ use super::{Metric, ObservedEvent, PerPhase, RunContext};
 use crate::definition::{DURING, IN};
 use crate::judge::Verdict;
 use crate::measured::{MaybeMeasured, NamedValue, Value};
-use crate::site::Sites;
 use crate::tally::{BlockCounts, shares};
 use tidemark_core::event::{OperationKind, Outcome};
+use tidemark_core::topology::Locations;
 use tidemark_stats::spread::{Distribution, MS};
 
 /// The names of the figures that are computed for each site, without the suffix that names the site. For each latency distribution, only
@@ -22,7 +22,7 @@ pub const VALUES: [&str; 4] = [
 
 #[derive(Default)]
 pub(crate) struct PerSite {
-    sites: Sites,
+    sites: Locations,
     counts: Vec<Counts>,
 }
 
@@ -35,7 +35,7 @@ struct Counts {
 }
 
 impl PerSite {
-    pub(crate) fn new(sites: Sites) -> Self {
+    pub(crate) fn new(sites: Locations) -> Self {
         let counts = vec![Counts::default(); sites.names().len()];
         Self { sites, counts }
     }
@@ -48,7 +48,7 @@ impl Metric for PerSite {
         let Some((operation, place)) = seen.load() else {
             return;
         };
-        let Some(site) = self.sites.of(operation.id.issuer()) else {
+        let Some(site) = self.sites.index_of(operation.id.issuer()) else {
             return;
         };
         let counts = &mut self.counts[site];

@@ -10,13 +10,13 @@ use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::catalog::replicas::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
 use crate::judge::{ConflictModel, StalenessJudge};
 use crate::measured::{MaybeMeasured, NamedValue, Value};
-use crate::site::Sites;
 use crate::tally::{BlockCounts, whole_share};
 use crate::unfinished::unfinished;
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome, StoreEvent};
 use tidemark_core::id::OperationId;
+use tidemark_core::topology::Locations;
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::rate::DistributionSummary;
 use tidemark_stats::spread::{Distribution, MS, NEVER};
@@ -36,7 +36,7 @@ pub fn is_never(ms: f64) -> bool {
 
 #[derive(Default)]
 pub(crate) struct RemoteVisibility {
-    sites: Sites,
+    sites: Locations,
     times: Distribution,
     /// Counts the pairs of an acknowledged write and a remote site, to compute the share in which the write never arrived. The pairs with a
     /// missing write are marked only when the report is made.
@@ -56,7 +56,7 @@ struct AwaitedWrite {
 }
 
 impl RemoteVisibility {
-    pub(crate) fn new(sites: Sites) -> Self {
+    pub(crate) fn new(sites: Locations) -> Self {
         Self {
             sites,
             ..Self::default()
@@ -79,14 +79,18 @@ impl RemoteVisibility {
         let Some((number, key)) = seen.holdings.current() else {
             return;
         };
-        let sites = key.replicas.iter().filter_map(|node| self.sites.of(*node));
+        let sites = key
+            .replicas
+            .iter()
+            .filter_map(|node| self.sites.index_of(*node));
         let mut sites: SmallVec<[usize; 8]> = sites.collect();
         sites.sort_unstable();
         sites.dedup();
-        sites.retain(|site| Some(*site) != self.sites.of(write.asked));
+        sites.retain(|site| Some(*site) != self.sites.index_of(write.asked));
         for site in sites {
             let replicas = key.replicas.iter();
-            let mut replicas_in_site = replicas.filter(|node| self.sites.of(**node) == Some(site));
+            let mut replicas_in_site =
+                replicas.filter(|node| self.sites.index_of(**node) == Some(site));
             if replicas_in_site.any(|node| shows(seen.judge, seen.holdings.held(*node), write.id)) {
                 self.times.add(0);
             } else if self.awaited_count < MAX_TRACKED {
@@ -113,7 +117,7 @@ impl RemoteVisibility {
         let Some((number, key)) = seen.holdings.current() else {
             return;
         };
-        let Some(site) = self.sites.of(stored.node) else {
+        let Some(site) = self.sites.index_of(stored.node) else {
             return;
         };
         if !key.replicas.contains(&stored.node) {

@@ -11,8 +11,9 @@ use tidemark_console::diagnostic::path::Path;
 use tidemark_core::event::FaultType;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::registry::Options;
+use tidemark_core::topology::Topology;
 use tidemark_network::NetworkSpec;
-use tidemark_network::site::{SiteLink, check_site, participants, site_names, with_zones};
+use tidemark_network::site::{SiteLink, check_site, participants, site_names};
 
 /// Replaces the names of sites in one table of `[[network]]` or `[[fault]]`, which is at `path`. Returns the mistakes.
 pub fn replace_sites(table: &mut Options, spec: &NetworkSpec, path: &Path) -> Vec<PlanError> {
@@ -64,7 +65,7 @@ fn network_spec(plan: &Value) -> Option<NetworkSpec> {
             .map_or(Ok(Vec::new()), Vec::deserialize)
             .ok()
     };
-    let sites = with_zones(&names("/cluster/sites")?, &names("/cluster/zones")?);
+    let sites = Topology::new(&names("/cluster/sites")?, &names("/cluster/zones")?).to_list();
     let count = |pointer| match plan.pointer(pointer) {
         Some(count) => u16::deserialize(count).ok().filter(|count| *count <= 1_000),
         None => Some(0),
@@ -191,7 +192,8 @@ fn expand_items(list: &mut Vec<Value>, mut expand: impl FnMut(usize, &str) -> Op
 /// The error for a site `name` that cannot be used, with a suggestion if it looks misspelled.
 fn site_error(path: &Path, name: &str, reason: &str, spec: &NetworkSpec) -> PlanError {
     let error = PlanError::new(path.clone(), format!("{path}: {reason}")).also(at("cluster"));
-    let choices = site_names(spec).into_iter().chain(RANDOM_TARGETS);
+    let topology = spec.topology();
+    let choices = topology.names().chain(RANDOM_TARGETS);
     match meant(name, choices).filter(|choice| *choice != name) {
         Some(choice) => error.label(format!("did you mean `{choice}`?")),
         None => error,

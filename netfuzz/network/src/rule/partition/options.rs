@@ -2,7 +2,7 @@
 
 use crate::rule::spec::NetworkSpec;
 use crate::selector::check_participant;
-use crate::site::{NodeOrSite, SiteLink, check_site, without_zone};
+use crate::site::{NodeOrSite, SiteLink, check_site};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::id::{NodeId, Role};
@@ -243,18 +243,23 @@ impl Partition {
         targets: &[NamedTarget],
         spec: &NetworkSpec,
     ) -> Result<(), OptionError> {
+        let topology = spec.topology();
+        let is_zone_of = |zone: &str, site: &str| {
+            let mut places = spec.participants.iter().map(|id| topology.place(*id));
+            places.any(|place| place.zone == Some(zone) && place.site == Some(site))
+        };
         for (index, NamedTarget { path, target }) in targets.iter().enumerate() {
             for earlier in &targets[..index] {
                 let reason = match (target, &earlier.target) {
                     (NodeOrSite::One(id), site @ NodeOrSite::Site(_))
                     | (site @ NodeOrSite::Site(_), NodeOrSite::One(id))
-                        if site.contains(*id, &spec.sites) =>
+                        if site.contains(*id, &topology) =>
                     {
                         format!("{id} is listed twice: it is in {site}")
                     }
                     (NodeOrSite::Site(zone), NodeOrSite::Site(site))
                     | (NodeOrSite::Site(site), NodeOrSite::Site(zone))
-                        if zone != site && without_zone(zone) == site =>
+                        if is_zone_of(zone, site) =>
                     {
                         format!("{zone} is listed twice: it is in {site}")
                     }

@@ -8,13 +8,13 @@ use super::response_counts::ResponseCounts;
 use crate::level::Level;
 use crate::request::{ReadQuorumOptions, Refusal, StatusCode, WriteQuorumOptions};
 use crate::session::CatchUpPolicy;
-use crate::sites::Sites;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use tidemark_core::registry::OptionError;
 use tidemark_core::span::Span;
+use tidemark_core::topology::Locations;
 
 /// How many replicas hold a key, how many must answer, and what is done about those that do not.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -107,7 +107,7 @@ pub struct Quorums {
     /// The nodes of each site. A plan fills this in.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub sites: Sites,
+    pub sites: Locations,
 }
 
 /// What happens if a write succeeds, but a replica does not acknowledge it in time.

@@ -1,10 +1,10 @@
 //! Where requests for a key go: its own replicas and their fallbacks.
 
 use crate::partitioner::PreferenceList;
-use crate::sites::Sites;
 use crate::view::ClusterView;
 use smallvec::SmallVec;
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Locations;
 
 /// Computes the route of a key from a view of the cluster, the key, and N.
 pub type RoutingFn = fn(&ClusterView, &[u8], usize) -> Route;
@@ -85,7 +85,7 @@ impl Target {
     }
 
     /// True if this target's response counts for `site`. The target must be in that site, and so must any replica that it stands in for.
-    pub(super) fn counts_for(&self, sites: &Sites, site: &str) -> bool {
+    pub(super) fn counts_for(&self, sites: &Locations, site: &str) -> bool {
         let is_in_site = |node: NodeId| sites.name(node) == site;
         is_in_site(self.node) && self.stands_for.is_none_or(is_in_site)
     }

@@ -1,12 +1,12 @@
 //! The options that causal and bounded replication share.
 
-use crate::sites::Sites;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;
 use tidemark_core::registry::{OptionError, Options, parse, schema};
 use tidemark_core::span::{Period, Span};
+use tidemark_core::topology::Locations;
 
 /// How nodes send their writes to the other sites.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -36,9 +36,9 @@ pub struct StreamOptions {
     #[serde(skip_serializing_if = "Value::is_null")]
     #[schemars(skip)]
     n: Value,
-    #[serde(skip_serializing_if = "Sites::is_empty")]
+    #[serde(skip_serializing_if = "Locations::is_empty")]
     #[schemars(skip)]
-    sites: Sites,
+    sites: Locations,
     /// A read misses no write that completed more than this long before it. Too short: reads wait for news from the other sites; too
     /// long: they are staler in a fault.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,7 +57,7 @@ impl Default for StreamOptions {
             backlog: 100_000,
             max_staleness: None,
             n: Value::Null,
-            sites: Sites::default(),
+            sites: Locations::default(),
         }
     }
 }

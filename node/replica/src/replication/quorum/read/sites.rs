@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::replication::quorum::quorums::ReadQuorum;
 use crate::replication::quorum::request_state::RequestState;
 use crate::replication::quorum::route::Target;
-use crate::sites::Sites;
+use tidemark_core::topology::Locations;
 
 /// For a read at the level `each-quorum`, moves a majority of each site's replicas to the front of the targets, and returns how many
 /// targets that takes. At any other level, changes nothing and returns 0.
@@ -36,7 +36,7 @@ pub(super) fn move_site_majorities_to_front(
 /// Moves the first target that counts for `site` to the front of `targets`. Returns `false` if there is no such target.
 pub(super) fn move_target_of_site_to_front(
     targets: &mut [Target],
-    sites: &Sites,
+    sites: &Locations,
     site: &str,
 ) -> bool {
     let Some(index) = targets
