@@ -7,6 +7,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Options;
 use tidemark_core::topology::Locations;
@@ -59,10 +60,10 @@ pub fn per_site(n: &Value) -> Option<Vec<(String, usize)>> {
 pub(crate) struct SiteAwarePartitioner {
     /// The partitioner that ignores sites and zones.
     ring: Box<dyn Partitioner>,
-    quotas: ReplicasPerSite,
+    sites: Locations,
     /// The zone of each node. Without zones, a whole site counts as one zone.
     zones: Locations,
-    /// How many replicas of a key each site takes, before any are chosen. The order is that of the sites in `quotas`.
+    /// How many replicas of a key each site takes, before any are chosen. The order is that of the names of `sites`.
     rooms: SmallVec<[Room; 4]>,
     member_count: usize,
 }
@@ -82,63 +83,78 @@ impl SiteAwarePartitioner {
         zones: Locations,
         members: &[NodeId],
     ) -> Self {
-        // Only zones with members count. So a zone takes further replicas once another has lost its last member.
-        let room = |(site, replicas): &(String, usize)| {
-            let in_site = members
-                .iter()
-                .filter(|node| quotas.sites.name(**node) == site);
-            let zone_count = BTreeSet::from_iter(in_site.map(|node| zones.name(*node))).len();
+        let ReplicasPerSite { sites, replicas } = quotas;
+        let room = |site: &str| {
+            let quota = replicas.iter().find(|(name, _)| name == site);
+            let quota = quota.map_or(0, |(_, quota)| *quota);
+            let in_site = Vec::from_iter(members.iter().filter(|node| sites.name(**node) == site));
+            // Only zones with members count. So a zone takes further replicas once another has lost its last member.
+            let zones_in_use =
+                BTreeSet::from_iter(in_site.iter().map(|node| zones.index_of(**node)));
             Room {
-                replicas: *replicas,
-                zone_repeats: replicas.saturating_sub(zone_count),
+                replicas: quota.min(in_site.len()),
+                zone_repeats: quota.saturating_sub(zones_in_use.len()),
             }
         };
+        let rooms = match sites.names() {
+            [] => SmallVec::from_iter([room("")]),
+            names => names.iter().map(|site| room(site)).collect(),
+        };
         Self {
-            rooms: quotas.replicas.iter().map(room).collect(),
             ring,
-            quotas,
+            sites,
             zones,
+            rooms,
             member_count: members.len(),
         }
     }
 
-    fn share_a_zone(&self, first: NodeId, second: NodeId) -> bool {
-        self.quotas.sites.are_together(first, second) && self.zones.are_together(first, second)
+    /// Uses up room in the site of `node`, so that it can be a replica beside those that are `chosen`. False if there is no room for it.
+    fn take_room(&self, node: NodeId, chosen: &[NodeId], rooms: &mut [Room]) -> bool {
+        let room = &mut rooms[self.sites.index_of(node).unwrap_or(0)];
+        if room.replicas == 0 {
+            return false;
+        }
+        let shares_zone = |replica: &NodeId| {
+            self.zones.are_together(*replica, node) && self.sites.are_together(*replica, node)
+        };
+        if chosen.iter().any(shares_zone) {
+            if room.zone_repeats == 0 {
+                return false;
+            }
+            room.zone_repeats -= 1;
+        }
+        room.replicas -= 1;
+        true
     }
 }
 
 impl Partitioner for SiteAwarePartitioner {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
-        let ReplicasPerSite { sites, replicas } = &self.quotas;
+        let wanted = n.min(self.member_count);
         let mut rooms = self.rooms.clone();
+        let total_room: usize = rooms.iter().map(|room| room.replicas).sum();
         let mut chosen = PreferenceList::new();
-        let mut skipped = PreferenceList::new();
-        for node in self.ring.preference(key, self.member_count) {
-            let site = replicas
-                .iter()
-                .position(|(site, _)| site == sites.name(node));
-            let Some(room) = site
-                .map(|site| &mut rooms[site])
-                .filter(|room| room.replicas > 0)
-            else {
-                skipped.push(node);
-                continue;
-            };
-            if chosen
-                .iter()
-                .any(|replica| self.share_a_zone(*replica, node))
-            {
-                if room.zone_repeats == 0 {
-                    skipped.push(node);
-                    continue;
-                }
-                room.zone_repeats -= 1;
+        let mut skipped = SmallVec::<[NodeId; 16]>::new();
+        self.ring.walk(key, &mut |node| {
+            if chosen.contains(&node) || skipped.contains(&node) {
+                return ControlFlow::Continue(());
             }
-            room.replicas -= 1;
-            chosen.push(node);
-        }
-        chosen.extend(skipped);
-        chosen.truncate(n);
+            if self.take_room(node, &chosen, &mut rooms) {
+                chosen.push(node);
+            } else {
+                skipped.push(node);
+            }
+            // A node that is chosen later would come before the skipped ones. So those count only once no room is left.
+            if chosen.len() >= wanted.min(total_room) && chosen.len() + skipped.len() >= wanted {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
+        chosen.truncate(wanted);
+        let missing = wanted - chosen.len();
+        chosen.extend(skipped.into_iter().take(missing));
         chosen
     }
 }
@@ -148,6 +164,8 @@ impl Partitioner for SiteAwarePartitioner {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     /// A ring with the given owner for each token. A key is the index of the token at which its walk starts.
     struct GivenRing(&'static [u16]);
@@ -205,5 +223,56 @@ mod tests {
             3,
             "125364 235647 345678 456817 561728 671283 781234 812453",
         );
+    }
+
+    /// A ring of nodes in the order of their numbers, which counts how many nodes its walks visit.
+    struct CountingRing(Arc<AtomicUsize>);
+
+    impl Partitioner for CountingRing {
+        fn preference(&self, _: &[u8], n: usize) -> PreferenceList {
+            self.0.fetch_add(n.min(600), Ordering::Relaxed);
+            (1..=600).take(n).map(NodeId::node).collect()
+        }
+    }
+
+    /// If this fails, zones make each look-up of a key's replicas walk the whole ring.
+    #[test]
+    fn a_walk_ends_with_the_last_replica() {
+        let visited = Arc::new(AtomicUsize::new(0));
+        let placement = SiteAwarePartitioner::new(
+            Box::new(CountingRing(Arc::clone(&visited))),
+            ReplicasPerSite::in_total(3),
+            Vec::from_iter("aaaaabbbbbccccc".chars().map(String::from)).into(),
+            &Vec::from_iter((1..=600).map(NodeId::node)),
+        );
+        assert_eq!(
+            placement.preference(b"k", 4)[..],
+            [1, 6, 11, 2].map(NodeId::node)
+        );
+        assert!(visited.load(Ordering::Relaxed) < 30, "{visited:?}");
+    }
+
+    /// If this fails, a walk that ends early finds other replicas or fallbacks than a walk around the whole ring.
+    #[test]
+    fn a_short_list_is_the_start_of_the_whole_list() {
+        const RING: &[u16] = &[3, 3, 9, 1, 7, 5, 2, 11, 13, 1, 15, 4, 17, 19, 6, 21, 8];
+        let members = Vec::from_iter(BTreeSet::from_iter(RING.iter().copied().map(NodeId::node)));
+        // The second site has only four members.
+        for [first, second] in [[1, 1], [3, 0], [2, 6], [5, 3]] {
+            let quotas = ReplicasPerSite {
+                sites: vec!["one".to_owned(), "two".to_owned()].into(),
+                replicas: vec![("one".to_owned(), first), ("two".to_owned(), second)],
+            };
+            let zones = Vec::from_iter("aabbaacc".chars().map(String::from)).into();
+            let placement =
+                SiteAwarePartitioner::new(Box::new(GivenRing(RING)), quotas, zones, &members);
+            for token in 0..RING.len() as u8 {
+                let whole = placement.preference(&[token], 100);
+                assert_eq!(whole.len(), members.len());
+                for n in 0..members.len() {
+                    assert_eq!(placement.preference(&[token], n)[..], whole[..n]);
+                }
+            }
+        }
     }
 }

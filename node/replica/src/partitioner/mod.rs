@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::ControlFlow;
 use std::str::FromStr;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options};
@@ -25,6 +26,20 @@ pub type PreferenceList = SmallVec<[NodeId; 5]>;
 pub trait Partitioner: Send + Sync {
     /// The first `n` distinct nodes for a key, or all nodes if there are fewer.
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList;
+
+    /// Visits the nodes in a key's order of preference, until `visit` breaks off. A node may be visited again later.
+    #[doc(hidden)]
+    fn walk(&self, key: &[u8], visit: &mut dyn FnMut(NodeId) -> ControlFlow<()>) {
+        // Most walks end early, so longer lists are computed only when they are needed.
+        let mut wanted = FIRST_STRETCH;
+        loop {
+            let list = self.preference(key, wanted);
+            if list.iter().copied().try_for_each(&mut *visit).is_break() || list.len() < wanted {
+                return;
+            }
+            wanted *= 2;
+        }
+    }
 }
 
 /// The first `wanted` distinct nodes on a walk around a ring. Further positions of the same node are skipped (Dynamo §4.3).
@@ -314,6 +329,9 @@ impl<'de> Deserialize<'de> for MembershipChange {
 fn position(name: &[u8]) -> u128 {
     u128::from_be_bytes(Md5::digest(name).into())
 }
+
+/// How many nodes [`Partitioner::walk`] asks for at first.
+const FIRST_STRETCH: usize = 8;
 
 #[cfg(test)]
 mod tests {

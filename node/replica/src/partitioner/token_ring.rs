@@ -10,6 +10,7 @@ use rand::Rng;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 
@@ -69,12 +70,23 @@ struct TokenRing {
     node_count: usize,
 }
 
-impl Partitioner for TokenRing {
-    fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
+impl TokenRing {
+    /// The owners of all tokens, beginning at the position of a key.
+    fn clockwise(&self, key: &[u8]) -> impl Iterator<Item = &NodeId> {
         let key = position(key);
         let start = self.tokens.partition_point(|(token, _)| *token < key);
-        let clockwise = self.tokens[start..].iter().chain(&self.tokens[..start]);
-        distinct(clockwise.map(|(_, node)| node), n.min(self.node_count))
+        let tokens = self.tokens[start..].iter().chain(&self.tokens[..start]);
+        tokens.map(|(_, node)| node)
+    }
+}
+
+impl Partitioner for TokenRing {
+    fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
+        distinct(self.clockwise(key), n.min(self.node_count))
+    }
+
+    fn walk(&self, key: &[u8], visit: &mut dyn FnMut(NodeId) -> ControlFlow<()>) {
+        let _ = self.clockwise(key).copied().try_for_each(visit);
     }
 }
 
