@@ -132,10 +132,8 @@ pub mod request {
 
 /// The clients of a run.
 pub mod client {
-    pub use crate::compat::client::{ClientOptions, Clients, Want};
-    pub use tidemark_plan_language::client::{
-        ContextPolicy as Update, MoveAfter, RoutingPolicy as Route,
-    };
+    pub use crate::compat::client::{ClientOptions, Clients, Route, Want};
+    pub use tidemark_plan_language::client::{ContextPolicy as Update, MoveAfter};
 }
 
 /// The systems under test: Tidemark's own nodes, or the servers of another store.

@@ -248,6 +248,6 @@ fn utc_now() -> String {
     humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
 }
 
-/// The version of the file formats. It rises when programs that read the old files would fail on the new ones.
-const FORMAT: u32 = 4;
+/// The version of the file formats. It rises when programs that read the old files would fail on the new ones, or misread them.
+const FORMAT: u32 = 5;
 const MAX_RUNS_PER_SECOND: u32 = 1_000;

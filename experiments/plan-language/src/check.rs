@@ -296,12 +296,13 @@ fn check_cluster(plan: &Plan) -> Vec<PlanError> {
         };
         errors.extend(error);
     }
-    if plan.client.route == RoutingPolicy::TokenAware && plan.cluster.gateways > 0 {
-        let reason = "client.route is \"token-aware\", but clients ask gateways, which hold no \
-            keys; choose another route, or write gateways = 0 into [cluster]";
+    if plan.client.route.is_by_key() && plan.cluster.gateways > 0 {
+        let route = serde_json::json!(plan.client.route);
+        let reason = format!(
+            "client.route is {route}, but clients ask gateways, which hold no keys; choose another route, or write gateways = 0 into [cluster]"
+        );
         let error = PlanError::new(at("client.route"), reason).also(at("cluster.gateways"));
-        errors
-            .push(error.label("gateways hold no keys, so none can be the first replica of a key"));
+        errors.push(error.label("gateways hold no keys, so none can be a replica of a key"));
     }
     errors
 }

@@ -36,13 +36,17 @@ pub struct ClientOptions {
     /// Which node a client asks.
     #[serde(default)]
     pub route: RoutingPolicy,
+    /// Whether clients learn of changes of the members. If not, they keep the list of nodes and the ring with which the run began.
+    #[serde(default = "default_discovery", skip_serializing_if = "is_true")]
+    #[schemars(extend("x-fuzz" = false, "default" = true))]
+    pub discovery: bool,
     /// When a `sticky` client moves to another node: after a number of requests, like `10`, or a mean time, like `"2s"`; by
     /// default never. Times are exponentially distributed. After switching nodes, a client may see older data than before, because the new
     /// node may be behind. This breaks the session guarantees of Terry et al. (PDIS 1994).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_after: Option<MoveAfter>,
-    /// Whether a client leaves a node that is unreachable, or that does not answer within `timeout`, for the next one. A request that
-    /// finds its node unreachable goes there at once, without counting as a retry, unless it is an update.
+    /// Whether a client leaves a node that is unreachable, or that does not answer within `timeout`, for the next one, in its own site if
+    /// it can. A request that finds its node unreachable goes there at once, without counting as a retry, unless it is an update.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failover: bool,
     /// With `failover`: how long a client avoids a node that has failed; 1s by default. The client then sends that node one request, and
@@ -183,6 +187,15 @@ fn is_zero(rate: &f64) -> bool {
     *rate == 0.0
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
+fn is_true(flag: &bool) -> bool {
+    *flag
+}
+
+fn default_discovery() -> bool {
+    true
+}
+
 fn default_timeout() -> Span {
     Span(Duration::from_secs(1))
 }
@@ -202,10 +215,21 @@ pub enum RoutingPolicy {
     Random,
     /// Each client cycles through the nodes, round-robin.
     RoundRobin,
-    /// The first node of the key's preference list.
+    /// The key's first replica in the client's site, or its first replica if the site has none.
     TokenAware,
+    /// A random replica of the key in the client's site, or any node there if the site has no replica.
+    #[schemars(extend("x-fuzz" = false))]
+    RandomReplica,
     /// Writes go to the first node, and each read to a random other node, as in a store with a primary and read replicas.
     Primary,
+}
+
+impl RoutingPolicy {
+    /// True if the node depends on the request's key.
+    #[must_use]
+    pub fn is_by_key(self) -> bool {
+        matches!(self, Self::TokenAware | Self::RandomReplica)
+    }
 }
 
 /// The latency that an operation is assumed to have, in order to estimate the request rate of a closed loop before it runs.

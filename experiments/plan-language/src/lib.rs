@@ -17,7 +17,7 @@ pub mod advice;
 pub mod backends;
 mod check;
 pub mod client;
-mod cluster;
+pub mod cluster;
 pub mod delay;
 pub mod describe;
 mod draft;
@@ -43,7 +43,6 @@ pub use draft::{UnresolvedPlan, load};
 pub use figures::figure_scope::FigureScope;
 pub use source::builtin::builtin;
 pub use source::builtin::is_built_in;
-pub use source::builtin::mended;
 pub use source::layers::with_settings;
 pub use source::short_forms::{Goal, MetricName, SweepAxis};
 pub use source::short_forms::{change, value};
@@ -238,7 +237,7 @@ impl Plan {
                 }
             }
         }
-        let site_errors = faults::machine::sites::replace_all(&mut table);
+        let site_errors = faults::sites::replace_all(&mut table);
         if !site_errors.is_empty() {
             return Err(site_errors);
         }
@@ -343,6 +342,29 @@ impl Plan {
         }
     }
 
+    /// The largest number of nodes that clients may know at once.
+    #[must_use]
+    pub fn most_coordinators(&self) -> usize {
+        let mut count = self.coordinators().len();
+        if self.clients_discover_members() && self.changes_members() {
+            count += usize::from(self.cluster.spares);
+        }
+        count
+    }
+
+    /// True if clients change their list of nodes when the members change. Clients that ask gateways have no need to.
+    #[must_use]
+    pub fn clients_discover_members(&self) -> bool {
+        self.client.discovery && self.cluster.gateways == 0
+    }
+
+    /// True if the plan has a membership change, or a ring that removes its dead members.
+    #[must_use]
+    pub fn changes_members(&self) -> bool {
+        let is_change = |fault: &Fault| matches!(fault, Fault::Members(_));
+        self.fault.iter().any(is_change) || self.membership.remove_after().is_some()
+    }
+
     /// The clients.
     #[must_use]
     pub fn clients(&self) -> Vec<NodeId> {
@@ -380,7 +402,7 @@ impl Plan {
         if let Some(within) = retries.and_then(|retries| retries.get_mut("within"))
             && let Ok(Span(remembered)) = serde_json::from_value(within.clone())
         {
-            let longest = remembered.max(2 * self.client.sends_for(self.coordinators().len()));
+            let longest = remembered.max(2 * self.client.sends_for(self.most_coordinators()));
             *within = serde_json::to_value(Span(longest)).unwrap_or_default();
         }
         versioning

@@ -5,3 +5,4 @@ pub mod files;
 pub(crate) mod layers;
 pub(crate) mod short_forms;
 pub mod sources;
+pub mod stored;

@@ -358,7 +358,7 @@ def _wide(figures: pl.DataFrame, index: list[str]) -> pl.DataFrame:
     )
 
 
-_FORMAT = 4
+_FORMAT = 5
 _ORACLE = (
     *("cell", "metric", "formula", "expected", "at_least", "at_most"),
     *("measured", "low", "high", "verdict", "ablated", "goal"),

@@ -11,6 +11,7 @@ pub mod client;
 mod cluster;
 pub mod deploy;
 mod descriptors;
+mod discovery;
 mod final_reads;
 mod intact;
 mod janitor;
@@ -93,13 +94,17 @@ fn run_at(
             None
         };
         let note = final_reader.as_ref().map(FinalReader::listening);
-        let load = LoadGenerator::start_on(
+        let mut load = LoadGenerator::start_on(
             run,
             cluster.store()?,
             cluster.clock(),
             note.unwrap_or_else(|| cluster.event_sink()),
             cluster.is_foreign().then(|| runtime.handle()),
         )?;
+        if run.plan.changes_members() && run.plan.clients_discover_members() {
+            let nodes = run.plan.members();
+            load.discover_members(cluster.node_addresses(), nodes, runtime.handle());
+        }
         let administrator = MembershipAdmin::of(&run.plan);
         let membership_task = MembershipTask::start(administrator, cluster, runtime.handle())?;
         live_faults.begin(cluster.clock(), cluster.addresses())?;

@@ -2,6 +2,8 @@
 
 use super::child;
 use super::cluster::EventSink;
+use super::discovery::{ReportedMembers, poll_members};
+use super::node_addresses::NodeAddresses;
 use anyhow::Context as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,13 +21,15 @@ use tidemark_replica::request::{Refusal, Reply, Request, StatusCode};
 use tidemark_store_interface::Store;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::task::yield_now;
+use tokio::task::{AbortHandle, yield_now};
 
 /// A handle to the thread that runs the clients of a run.
 pub struct LoadGenerator {
     events: UnboundedSender<DriverEvent>,
     /// The clients' thread. Its result is the number of visibility probes that the clients skipped.
     thread: JoinHandle<u64>,
+    /// The task that tells the clients of changes of the members, if there is one.
+    discovery: Option<AbortHandle>,
 }
 
 /// What the clients' thread is told from outside.
@@ -36,6 +40,7 @@ enum DriverEvent {
         /// The reply, including its session token.
         reply: Box<Reply>,
     },
+    Members(Box<ReportedMembers>),
     End,
 }
 
@@ -85,12 +90,38 @@ impl LoadGenerator {
         let thread = thread
             .spawn(move || client_runtime.block_on(work).unwrap_or(0))
             .context("the clients' thread")?;
-        Ok(Self { events, thread })
+        Ok(Self {
+            events,
+            thread,
+            discovery: None,
+        })
+    }
+
+    /// Keeps asking `nodes` for the cluster's members, and tells the clients.
+    pub(super) fn discover_members(
+        &mut self,
+        addresses: NodeAddresses,
+        nodes: Vec<NodeId>,
+        runtime: &Handle,
+    ) {
+        let events = self.events.clone();
+        let report = move |reported| {
+            // The thread is gone once the run is over.
+            let _ = events.send(DriverEvent::Members(Box::new(reported)));
+        };
+        self.discovery = Some(
+            runtime
+                .spawn(poll_members(addresses, nodes, report))
+                .abort_handle(),
+        );
     }
 
     /// Ends the clients; operations that are still open get an unknown outcome. Returns how many visibility probes (a write, and a later
     /// read of its key) were skipped because the store was slow.
     pub fn end(self) -> u64 {
+        if let Some(discovery) = &self.discovery {
+            discovery.abort();
+        }
         // A thread that has ended needs no message; one that panicked has printed why.
         let _ = self.events.send(DriverEvent::End);
         self.thread.join().unwrap_or(0)
@@ -124,6 +155,9 @@ impl ClientDriver {
                 event = inbox.recv() => match event {
                     Some(DriverEvent::Answer { at, attempt, reply }) => {
                         self.clients.answered(at, attempt, *reply, &mut actions);
+                    }
+                    Some(DriverEvent::Members(reported)) => {
+                        self.clients.learn_members(reported.config_number, &reported.members);
                     }
                     Some(DriverEvent::End) | None => {
                         self.clients.abandon(self.clock.elapsed(), &mut actions);

@@ -22,6 +22,7 @@ pub fn sharded(request: &FuzzOptions) -> anyhow::Result<ShardsManifest> {
         subject.name, subject.identity, request.seeds
     );
     Ok(ShardsManifest {
+        format: ShardsManifest::FORMAT,
         name: subject.name,
         plan_toml: subject.plan_toml,
         fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),

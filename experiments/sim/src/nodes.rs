@@ -121,6 +121,11 @@ impl World {
     pub(super) fn dispatch_outputs(&mut self, node: usize) {
         let id = self.machines[node].id;
         self.log_written_copies(node);
+        // Clients learn of new members as soon as one node has adopted them, whatever faults the network has.
+        if let Some(replica) = &self.machines[node].replica {
+            self.clients
+                .learn_members(replica.config_number(), replica.members());
+        }
         if self.outputs.is_empty() {
             return;
         }

@@ -2,6 +2,8 @@
 
 use super::plan::Plan;
 use bytes::Bytes;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
@@ -15,7 +17,7 @@ use tidemark_plan_language::client::{
     ArrivalProcess, ContextPolicy, MoveAfter, RoutingPolicy, SiblingReconciliation,
 };
 use tidemark_plan_language::faults::members::ScheduledChange;
-use tidemark_proto::compat::{Released, appending, released};
+use tidemark_proto::compat::{Released, Unreleased, appending, released};
 use tidemark_proto::event::Event;
 use tidemark_proto::event::FaultSpan;
 use tidemark_proto::{released_enum, released_struct, released_traits, released_wrapper};
@@ -149,6 +151,48 @@ impl Clients {
     }
 }
 
+/// How a client chooses the node to ask.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Route {
+    /// Each client stays with one node, until `move_after` if that is set.
+    #[default]
+    Sticky,
+    /// A random node for each request.
+    Random,
+    /// Each client cycles through the nodes, round-robin.
+    RoundRobin,
+    /// The key's first replica in the client's site, or its first replica if the site has none.
+    TokenAware,
+    /// Writes go to the first node, and each read to a random other node.
+    Primary,
+}
+
+impl Released for Route {
+    type Open = RoutingPolicy;
+
+    fn into_open(self) -> RoutingPolicy {
+        match self {
+            Self::Sticky => RoutingPolicy::Sticky,
+            Self::Random => RoutingPolicy::Random,
+            Self::RoundRobin => RoutingPolicy::RoundRobin,
+            Self::TokenAware => RoutingPolicy::TokenAware,
+            Self::Primary => RoutingPolicy::Primary,
+        }
+    }
+
+    fn from_open(open: RoutingPolicy) -> Result<Self, Unreleased> {
+        Ok(match open {
+            // The built-in plan `systems/cassandra` asks random replicas. It must still load, with the route that it was released with.
+            RoutingPolicy::Sticky | RoutingPolicy::RandomReplica => Self::Sticky,
+            RoutingPolicy::Random => Self::Random,
+            RoutingPolicy::RoundRobin => Self::RoundRobin,
+            RoutingPolicy::TokenAware => Self::TokenAware,
+            RoutingPolicy::Primary => Self::Primary,
+        })
+    }
+}
+
 released_struct! {
     /// The plan's `client` table.
     #[derive(Clone, Debug)]
@@ -156,7 +200,7 @@ released_struct! {
         count: u16,
         rate: f64,
         arrivals: ArrivalProcess,
-        route: RoutingPolicy,
+        route: Route as converted,
         move_after: Option<MoveAfter>,
         timeout: Span,
         retries: u32,
@@ -164,8 +208,8 @@ released_struct! {
         update: ContextPolicy,
         reconcile: SiblingReconciliation,
     }
-    // The built-in plan `dynamo` has a failover, and must still load.
-    drops { failover: false, failback_after: None, }
+    // The built-in plan `dynamo` has a failover, and older results have no discovery. Both must still load.
+    drops { failover: false, failback_after: None, discovery: true, }
     refuses { stages: Vec::new(), think: None, }
 }
 

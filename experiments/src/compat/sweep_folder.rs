@@ -68,6 +68,7 @@ released_struct! {
         work: Work as converted,
     }
     drops {
+        format: tidemark_analysis::record::ShardsManifest::FORMAT,
         sources: tidemark_plan_language::source::sources::ProtocolSources::default(),
         files: None,
     }

@@ -5,6 +5,7 @@ mod beyond;
 mod by_hand;
 mod checkouts;
 mod deployment;
+mod discovery;
 mod fronts;
 mod heal;
 mod joining;

@@ -4,6 +4,7 @@ use crate::{RELEASES, TestFolder, releases_since};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use tidemark_analysis::record::RunFolder;
 use tidemark_test_support::output::spaced;
 use tidemark_test_support::released::WITH_STRATEGIES;
 
@@ -112,6 +113,33 @@ fn zones_and_weights_place_keys_where_they_did() {
     assert!(spaced(&summary).contains("n3 and n7 crash"), "{summary}");
     place.said("run results/latest --set partitioner.weights.n1=1 --out lighter");
     assert_ne!(replicas("lighter"), stored);
+}
+
+/// In both fixtures, n4 joins and n1 leaves, and clients ask random nodes.
+///
+/// If this fails, a stored run is repeated or explained with other clients than it had.
+#[test]
+fn clients_follow_the_members_only_in_results_from_format_5_on() {
+    for (fixture, follows) in [
+        ("format-4/changed-members", false),
+        ("format-5/changed-members", true),
+    ] {
+        let place = TestFolder::with(fixture);
+        let asks_newcomer = |out: &str| {
+            let operations = place.rows(&format!("{out}/latest/ops.csv"));
+            operations.iter().any(|row| row["asked"] == "n4")
+        };
+        assert_eq!(asks_newcomer("results"), follows);
+        place.said("run results/latest --out again");
+        assert_eq!(asks_newcomer("again"), follows);
+
+        let (_, record) = RunFolder::open(&place.path("results/latest")).unwrap();
+        assert_eq!(record.plan.client.discovery, follows);
+        assert_eq!(
+            record.manifest.replay.contains("client.discovery=false"),
+            !follows
+        );
+    }
 }
 
 /// If this fails, the keys of an old history are read with an escape that their release did not write.

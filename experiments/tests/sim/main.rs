@@ -21,6 +21,7 @@ mod plots;
 mod plotted_numbers;
 mod promise_histories;
 mod role_faults;
+mod routes;
 mod scripts;
 mod service_times;
 mod simulation;

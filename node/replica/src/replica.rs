@@ -24,6 +24,7 @@ use crate::limits::Limits;
 use crate::local_store::LocalStore;
 use crate::membership::Membership;
 use crate::notification::Notification;
+use crate::partitioner::MemberList;
 use crate::repair::Repair;
 use crate::replication::Replication;
 use crate::request::{Refusal, Reply, StatusCode};
@@ -272,6 +273,12 @@ impl Replica {
     pub fn power_loss(mut self) -> (Box<dyn Storage>, CrashSurvival) {
         let survival = self.local_store.storage.power_loss();
         (self.local_store.storage, survival)
+    }
+
+    /// The members in the membership configuration that this node has adopted, without any change in progress.
+    #[must_use]
+    pub fn members(&self) -> &MemberList {
+        &self.view.members_config().roster
     }
 
     /// The number of the membership configuration that this node has adopted.

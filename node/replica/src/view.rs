@@ -38,6 +38,8 @@ pub struct ClusterView {
     /// The members that have been believed down for long enough to be removed.
     pub(crate) dead: BTreeSet<NodeId>,
     pub(crate) sites: Locations,
+    /// The zones of all sites, by their full names.
+    pub(crate) zones: Locations,
     /// True if N is given for each site, so that every site has its own number of replicas.
     pub(crate) is_by_site: bool,
 }
@@ -84,6 +86,7 @@ impl ClusterView {
             unreachable: BTreeSet::new(),
             dead: BTreeSet::new(),
             sites: Locations::default(),
+            zones: Locations::default(),
             is_by_site: false,
         };
         view.adopt_members(members_config)?;

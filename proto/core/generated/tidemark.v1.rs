@@ -6110,6 +6110,12 @@ pub struct RollReply {
     /// From a host of the first partition of a replicated log: the term in which it leads that partition, or 0 if it does not lead.
     #[prost(uint64, optional, tag = "15")]
     pub leading_term: ::core::option::Option<u64>,
+    /// The completed changes that have led to `members`, beginning with a join of each first member. They decide where keys belong.
+    #[prost(string, repeated, tag = "16")]
+    pub history: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The full names of the zones, like `eu-west-1/a`. Nodes are assigned to these entries round-robin, by their numbers.
+    #[prost(string, repeated, tag = "17")]
+    pub zones: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WaitingHints {

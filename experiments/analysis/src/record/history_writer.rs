@@ -23,7 +23,7 @@ impl HistoryWriter {
     /// Creates the tables and, if asked to, `history.edn` and `history.jsonl`.
     pub(super) fn create(folder: &RunFolder, plan: &Plan, exports: bool) -> anyhow::Result<Self> {
         let attempt = plan.client.timeout.0.saturating_add(plan.client.backoff.0);
-        let longest_operation = attempt.max(plan.client.sends_for(plan.coordinators().len()));
+        let longest_operation = attempt.max(plan.client.sends_for(plan.most_coordinators()));
         let files = exports.then(|| folder.create_recordings()).transpose()?;
         Ok(Self {
             recorder: HistoryRecorder::create(folder)?,

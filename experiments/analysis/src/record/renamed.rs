@@ -2,10 +2,31 @@
 
 use tidemark_console::program::program;
 use tidemark_history::manifest::Manifest;
+use tidemark_plan_language::source::stored::has_fixed_node_list;
 
-/// Updates the command that repeats an older result, so that it still runs the same plan. The plan `dynamo-slot-ring` was once called
-/// `dynamo`, so its old results get the new name. Results of `dynamo` from before clients could fail over get failover switched off.
+/// Updates the command that repeats an older result, so that it still runs the same plan.
 pub(super) fn follow(manifest: &mut Manifest) {
+    follow_dynamo(manifest);
+    if has_fixed_node_list(&manifest.plan_toml, manifest.format) {
+        add_setting(manifest, "client.discovery", "false");
+    }
+    // This preset had sticky clients without failover.
+    if manifest.format < 5 && manifest.replay.contains(" systems/cassandra ") {
+        add_setting(manifest, "client.route", "sticky");
+        add_setting(manifest, "client.failover", "false");
+    }
+}
+
+/// Adds `--set` to a command that runs a plan, unless the command already sets or varies the key.
+fn add_setting(manifest: &mut Manifest, key: &str, value: &str) {
+    if manifest.replay.contains(" run ") && !manifest.replay.contains(key) {
+        manifest.replay += &format!(" --set {key}={value}");
+    }
+}
+
+/// The plan `dynamo-slot-ring` was once called `dynamo`, so its old results get the new name. Results of `dynamo` from before clients could
+/// fail over get failover switched off.
+fn follow_dynamo(manifest: &mut Manifest) {
     let command = &manifest.replay;
     let Some(start) = [" run dynamo ", " deploy "]
         .iter()

@@ -33,6 +33,9 @@ pub struct ShardsFolder {
 /// place of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardsManifest {
+    /// The format of the results, which decides the defaults of the plan. It is 0 in the folders of releases that wrote format 4 or older.
+    #[serde(default)]
+    pub format: u32,
     /// The plan's short name.
     pub name: String,
     /// The plan, with every default filled in. It is empty for a fuzzing job that generates whole plans at random.
@@ -340,6 +343,9 @@ impl ShardsFolder {
 }
 
 impl ShardsManifest {
+    /// The format that this release writes.
+    pub const FORMAT: u32 = super::FORMAT;
+
     /// The path of the shards' folder, relative to the folder of all results.
     #[must_use]
     pub fn place(&self) -> PathBuf {

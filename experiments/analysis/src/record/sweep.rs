@@ -13,9 +13,9 @@ use tidemark_console::bundle;
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::hlog;
-use tidemark_plan_language::mended;
 use tidemark_plan_language::source::files::{FileRecord, with_names_of};
 use tidemark_plan_language::source::sources::ProtocolSources;
+use tidemark_plan_language::source::stored::upgraded;
 use tidemark_plan_language::vary::setting::varies_settings;
 use tidemark_plan_language::{Cell, Plan, Sweep};
 use tidemark_report::pages::{sweep_markdown, sweep_page};
@@ -63,7 +63,7 @@ impl SweepManifest {
 
     /// Updates a manifest that an earlier release wrote: its plan, and its replay command.
     fn upgrade(&mut self) {
-        self.manifest.plan_toml = mended(&self.manifest.plan_toml);
+        self.manifest.plan_toml = upgraded(&self.manifest.plan_toml, self.manifest.format);
         renamed::follow(&mut self.manifest);
     }
 

@@ -148,6 +148,7 @@ impl SearchScope {
         }
         drawn = self.vary(rng, drawn, variations::add_zones);
         drawn = self.vary(rng, drawn, variations::add_weights);
+        drawn = self.vary(rng, drawn, variations::vary_clients);
         Ok(drawn)
     }
 

@@ -9,6 +9,7 @@ use crate::random::{RandomChoices, time_text};
 use serde_json::{Value, json};
 use tidemark_core::id::NodeId;
 use tidemark_plan_language::Plan;
+use tidemark_plan_language::client::RoutingPolicy;
 use tidemark_plan_language::faults::members::steps;
 use tidemark_replica::declaration::ReplicaPlacement;
 
@@ -122,6 +123,23 @@ pub(crate) fn add_weights(rng: &mut RandomChoices, table: &mut Value, plan: &Pla
         table["partitioner"]["weights"][node.to_string()] = rng.one_of(&[0.5, 2.0, 5.0]).into();
     }
     true
+}
+
+/// In some plans, lets clients ask random replicas, or keep their first list of nodes although the members change. Returns true if it changed
+/// the plan.
+pub(crate) fn vary_clients(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
+    if plan.cluster.gateways > 0 {
+        return false;
+    }
+    let asks_random_replicas = plan.client.move_after.is_none() && rng.with_probability(0.15);
+    if asks_random_replicas {
+        table["client"]["route"] = json!(RoutingPolicy::RandomReplica);
+    }
+    let keeps_first_list = plan.changes_members() && rng.with_probability(0.5);
+    if keeps_first_list {
+        table["client"]["discovery"] = false.into();
+    }
+    asks_random_replicas || keeps_first_list
 }
 
 /// Slows some nodes down for a part of the load. A plan without service times gets short ones.

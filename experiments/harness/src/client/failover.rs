@@ -41,9 +41,16 @@ impl Failover {
         }
     }
 
-    /// When the client would try the node again; `None` if it does not avoid the node.
-    pub(super) fn avoided_until(&self, client: NodeId, node: NodeId) -> Option<Duration> {
-        self.avoided.get(&(client, node)).copied()
+    /// The first of `nodes` that the client may ask. A client that avoids them all asks the one whose pause ends first.
+    pub(super) fn first_available(
+        &mut self,
+        now: Duration,
+        client: NodeId,
+        nodes: &[NodeId],
+    ) -> Option<NodeId> {
+        let nodes = nodes.iter().copied();
+        let admitted = nodes.clone().find(|node| self.admits(now, client, *node));
+        admitted.or_else(|| nodes.min_by_key(|node| self.avoided.get(&(client, *node))))
     }
 
     pub(super) fn on_answer(&mut self, client: NodeId, node: NodeId) {

@@ -13,6 +13,7 @@ mod completion;
 mod failover;
 mod initial_keys;
 mod intent;
+mod members;
 mod multi_key;
 mod pending_operation;
 mod request_options;
@@ -44,6 +45,7 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_plan_language::workload::trace::TraceOperation;
 use tidemark_plan_language::workload::{ObjectKind, ScheduledStep, Workload};
 use tidemark_plan_language::{Plan, workload};
+use tidemark_replica::partitioner::MemberList;
 use tidemark_replica::random;
 use tidemark_replica::request::{Refusal, Reply, Request, StatusCode, WriteQuorumOptions};
 use tidemark_verdict::Incident;
@@ -212,7 +214,7 @@ impl Clients {
             options: plan.client.clone(),
             object: plan.object(),
             router: Router::new(plan)?,
-            max_failovers: plan.client.failovers(plan.coordinators().len()),
+            max_failovers: plan.client.failovers(plan.most_coordinators()),
             client_rng: stream("clients"),
             workload_rng: stream("intents"),
             arrivals: ArrivalTimes::new(
@@ -273,6 +275,12 @@ impl Clients {
             .first_key_value()
             .map(|(_, pending)| pending.deadline);
         earlier(self.next_arrival, earlier(next_task, next_timeout))
+    }
+
+    /// Tells the clients the members in the membership configuration with this number. They ignore all but the newest configuration.
+    #[inline]
+    pub fn learn_members(&mut self, config_number: u64, members: &MemberList) {
+        self.router.learn_members(config_number, members);
     }
 
     /// Puts the clients on hold, or releases them. While on hold, they skip visibility probes, each of which is a write and a later read of

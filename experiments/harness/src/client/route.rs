@@ -1,7 +1,11 @@
 //! Which node a client asks.
+//!
+//! Reference: the default load balancing policies of Apache Cassandra's Java and Python drivers, which prefer the replicas in the client's
+//! own data centre. Departs from them: a client whose whole site is unreachable goes to another site, where the drivers give up.
 
 use super::arrivals::exponential;
 use super::failover::Failover;
+use super::members::KnownMembers;
 use bytes::Bytes;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -9,21 +13,20 @@ use std::time::Duration;
 use tidemark_core::event::OperationKind;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::OptionError;
+use tidemark_core::topology::Locations;
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::client::{MoveAfter, RoutingPolicy};
 use tidemark_plan_language::request::below;
 use tidemark_plan_language::workload::Script;
-use tidemark_replica::config::partitioner;
-use tidemark_replica::partitioner::Partitioner;
+use tidemark_replica::partitioner::{MemberList, PreferenceList};
 use tidemark_replica::random;
 
 /// Chooses the node for each request, by the plan's routing policy.
 pub(super) struct Router {
     route: RoutingPolicy,
     move_after: Option<MoveAfter>,
-    /// The nodes or gateways that clients may ask.
-    coordinators: Vec<NodeId>,
-    partitioner: Box<dyn Partitioner>,
+    known: KnownMembers,
+    sites: Locations,
     /// N, the number of replicas of a key.
     replicas: usize,
     rng: Xoshiro256PlusPlus,
@@ -37,8 +40,7 @@ pub(super) struct Router {
 /// The period in which a sticky client sends all its requests to one node.
 #[derive(Clone, Copy)]
 struct Stay {
-    /// The node's index among the coordinators.
-    node: usize,
+    node: NodeId,
     /// The total number of requests that the client has sent, to this node and to earlier ones.
     sent: usize,
     /// The client moves to another node once `sent` reaches this number.
@@ -53,19 +55,43 @@ impl Router {
         let mut router = Self {
             route: plan.client.route,
             move_after: plan.client.move_after,
-            coordinators: plan.coordinators(),
-            partitioner: partitioner(&plan.config())?,
+            known: KnownMembers::of(plan)?,
+            sites: plan.topology().sites().clone(),
             replicas: plan.replicas(),
             rng: stream("route"),
             move_rng: stream("moves"),
             stays: Vec::new(),
             failover: Failover::of(&plan.client),
         };
-        for client in 0..usize::from(plan.client.count) {
-            let stay = router.begin_stay(Duration::ZERO, client, 0);
+        let nodes = plan.coordinators().into_iter().cycle();
+        for node in nodes.take(plan.client.count.into()) {
+            let stay = router.begin_stay(Duration::ZERO, node, 0);
             router.stays.push(stay);
         }
         Ok(router)
+    }
+
+    /// Takes note of the members in the membership configuration with this number. A sticky client whose node is no member any more moves
+    /// to the member of its site that has the fewest clients.
+    pub(super) fn learn_members(&mut self, config_number: u64, members: &MemberList) {
+        if !self.known.learn(config_number, members) {
+            return;
+        }
+        for (index, number) in (0..self.stays.len()).zip(1..) {
+            if self.knows(self.stays[index].node) {
+                continue;
+            }
+            let candidates = self.nearest(NodeId::client(number), self.known.coordinators());
+            let clients_of =
+                |node: &NodeId| self.stays.iter().filter(|stay| stay.node == *node).count();
+            let least_busy = candidates.into_iter().min_by_key(clients_of);
+            self.stays[index].node = least_busy.expect("a cluster has a member");
+        }
+    }
+
+    /// True if `node` is among those that clients ask.
+    pub(super) fn knows(&self, node: NodeId) -> bool {
+        self.known.coordinators().contains(&node)
     }
 
     /// Chooses the node for a request: the one that the routing policy prefers or, if the client avoids that node, the next one that it
@@ -78,36 +104,35 @@ impl Router {
         kind: OperationKind,
     ) -> NodeId {
         let preferred = self.preferred_node(now, client, key, kind);
-        let Some(failover) = &mut self.failover else {
-            return preferred;
-        };
-        if failover.admits(now, client, preferred) {
+        let admits = |failover: &mut Failover| failover.admits(now, client, preferred);
+        if self.failover.as_mut().is_none_or(admits) {
             return preferred;
         }
-        let mut nodes = if self.route == RoutingPolicy::TokenAware {
-            self.partitioner
-                .preference(key, self.coordinators.len())
-                .to_vec()
+        let alternatives = self.failover_order(client, key, preferred);
+        let first_available =
+            |failover: &mut Failover| failover.first_available(now, client, &alternatives);
+        let alternative = self.failover.as_mut().and_then(first_available);
+        alternative.unwrap_or(preferred)
+    }
+
+    /// All nodes, in the order in which a client tries them if it avoids the `preferred` one. Those of its own site come first.
+    fn failover_order(&mut self, client: NodeId, key: &[u8], preferred: NodeId) -> Vec<NodeId> {
+        let mut nodes = self.known.coordinators().to_vec();
+        if self.route.is_by_key() {
+            nodes = self.known.preference(key, nodes.len()).to_vec();
         } else {
-            self.coordinators.clone()
-        };
-        let first = nodes
-            .iter()
-            .position(|node| *node == preferred)
-            .unwrap_or(0);
-        nodes.rotate_left(first);
-        let next = nodes
-            .iter()
-            .find(|node| failover.admits(now, client, **node));
-        // A client that avoids all nodes asks the one whose pause ends first.
-        let available_soonest = || {
-            nodes
-                .iter()
-                .min_by_key(|node| failover.avoided_until(client, **node))
-        };
-        next.or_else(available_soonest)
-            .copied()
-            .unwrap_or(preferred)
+            let first = nodes.iter().position(|node| *node == preferred);
+            nodes.rotate_left(first.unwrap_or(0));
+        }
+        // In their usual order, one replica would get all the requests of the avoided one.
+        if self.route == RoutingPolicy::RandomReplica {
+            for last in (1..self.replicas.min(nodes.len())).rev() {
+                nodes.swap(last, below(last as u64 + 1, &mut self.rng) as usize);
+            }
+        }
+        // The sort is stable, so the order within a site stays.
+        nodes.sort_by_key(|node| !self.sites.are_together(client, *node));
+        nodes
     }
 
     /// The node that the routing policy chooses for a request, whether or not it is reachable.
@@ -118,34 +143,69 @@ impl Router {
         key: &[u8],
         kind: OperationKind,
     ) -> NodeId {
-        let client = usize::from(client.number()) - 1;
-        let Stay { node, sent, .. } = self.current_stay(now, client);
-        self.stays[client].sent += 1;
+        let client_index = usize::from(client.number()) - 1;
+        let Stay { node, sent, .. } = self.current_stay(now, client_index);
+        self.stays[client_index].sent += 1;
+        let node_count = self.known.coordinators().len();
         let index = match self.route {
-            RoutingPolicy::Sticky => node,
+            RoutingPolicy::Sticky => return node,
+            RoutingPolicy::TokenAware => {
+                let replicas = self.known.preference(key, self.replicas);
+                let first = self.nearest(client, &replicas).first().copied();
+                return first.unwrap_or(node);
+            }
+            RoutingPolicy::RandomReplica => return self.random_replica(client, key),
             RoutingPolicy::Random => (self.rng.next_u64() >> 32) as usize,
-            RoutingPolicy::RoundRobin => client + sent,
-            RoutingPolicy::TokenAware => match self.partitioner.preference(key, 1).first() {
-                Some(node) => return *node,
-                None => client,
-            },
+            RoutingPolicy::RoundRobin => client_index + sent,
             // The first node is the primary. It takes the writes, and reads go to any of the others.
-            RoutingPolicy::Primary if kind == OperationKind::Get && self.coordinators.len() > 1 => {
-                1 + below(self.coordinators.len() as u64 - 1, &mut self.rng) as usize
+            RoutingPolicy::Primary if kind == OperationKind::Get && node_count > 1 => {
+                1 + below(node_count as u64 - 1, &mut self.rng) as usize
             }
             RoutingPolicy::Primary => 0,
         };
-        self.coordinators[index % self.coordinators.len()]
+        self.known.coordinators()[index % node_count]
+    }
+
+    /// Draws one of the key's replicas in the client's site, or another node of that site if it has no replica. If it has no node either,
+    /// any replica will do.
+    fn random_replica(&mut self, client: NodeId, key: &[u8]) -> NodeId {
+        let replicas = self.known.preference(key, self.replicas);
+        let mut candidates = self.in_site_of(client, &replicas);
+        if candidates.is_empty() {
+            candidates = self.in_site_of(client, self.known.coordinators());
+        }
+        if candidates.is_empty() {
+            candidates = replicas;
+        }
+        candidates[below(candidates.len() as u64, &mut self.rng) as usize]
+    }
+
+    /// Those of `nodes` that are in the client's site, or all of them if none is.
+    fn nearest(&self, client: NodeId, nodes: &[NodeId]) -> PreferenceList {
+        let local = self.in_site_of(client, nodes);
+        if local.is_empty() {
+            nodes.into()
+        } else {
+            local
+        }
+    }
+
+    fn in_site_of(&self, client: NodeId, nodes: &[NodeId]) -> PreferenceList {
+        let is_local = |node: &NodeId| self.sites.are_together(client, *node);
+        nodes.iter().copied().filter(is_local).collect()
     }
 
     /// The keys of a script, chosen with this cluster's partitioner.
     pub(super) fn keys(&self, script: &Script) -> Result<Vec<Bytes>, OptionError> {
-        script.keys(&*self.partitioner)
+        script.keys(self.known.initial_ring())
     }
 
-    /// The nodes that hold a key, most preferred first.
+    /// The nodes that hold a key before any change of the members, most preferred first.
     pub(super) fn replicas(&self, key: &Bytes) -> Vec<NodeId> {
-        self.partitioner.preference(key, self.replicas).to_vec()
+        self.known
+            .initial_ring()
+            .preference(key, self.replicas)
+            .to_vec()
     }
 
     /// Returns the node that the sticky client with this index uses now. If it is time to move on, the client first picks another node at
@@ -155,15 +215,21 @@ impl Router {
         if stay.sent < stay.move_at_sent && now < stay.move_at_time {
             return stay;
         }
-        let others = self.coordinators.len() as u64 - 1;
-        let node = stay.node + 1 + below(others, &mut self.move_rng) as usize;
-        self.stays[client] = self.begin_stay(now, node % self.coordinators.len(), stay.sent);
+        let nodes = self.known.coordinators();
+        let current = nodes
+            .iter()
+            .position(|node| *node == stay.node)
+            .unwrap_or(0);
+        // If only one member is left, the client comes back to it.
+        let others = (nodes.len() as u64 - 1).max(1);
+        let next = nodes[(current + 1 + below(others, &mut self.move_rng) as usize) % nodes.len()];
+        self.stays[client] = self.begin_stay(now, next, stay.sent);
         self.stays[client]
     }
 
     /// Attaches a sticky client to `node`, and determines when it moves on. `sent` is the number of requests that the client has sent so
     /// far.
-    fn begin_stay(&mut self, now: Duration, node: usize, sent: usize) -> Stay {
+    fn begin_stay(&mut self, now: Duration, node: NodeId, sent: usize) -> Stay {
         let mut move_at_sent = usize::MAX;
         let mut move_at_time = Duration::MAX;
         match self.move_after {

@@ -21,7 +21,6 @@ pub(super) struct TraceReplay {
     pub(super) scan: Arc<TraceScan>,
     /// The operations of the trace that have not been scheduled for replay yet.
     operations: Box<dyn Iterator<Item = TraceOperation> + Send>,
-    coordinators: Vec<NodeId>,
     /// For each replayed operation that has not succeeded yet, the recorded call that it repeats. Only trace rows that were recorded from
     /// real clients have an entry.
     recorded_as: BTreeMap<OperationId, ManualRequest>,
@@ -34,7 +33,6 @@ impl TraceReplay {
         Ok(Self {
             scan: trace.scan()?,
             operations: Box::new(trace.replay(plan.warmup.0, plan.time_scale)),
-            coordinators: plan.coordinators(),
             recorded_as: BTreeMap::new(),
             answers: BTreeMap::new(),
         })
@@ -145,10 +143,7 @@ impl Clients {
             return;
         }
 
-        let node = trace
-            .coordinators
-            .contains(&manual.node)
-            .then_some(manual.node);
+        let node = self.router.knows(manual.node).then_some(manual.node);
         let last_read = manual
             .context_from
             .and_then(|source| trace.answers.get(&source))

@@ -1,6 +1,7 @@
 //! Describes a plan's load by what its clients do with it.
 
 use super::time;
+use crate::Fault;
 use crate::Plan;
 use crate::client::RoutingPolicy;
 use crate::estimate::load_sample::{ExtraRequest, LoadSample};
@@ -139,21 +140,46 @@ pub fn workload(plan: &Plan) -> Vec<String> {
 #[must_use]
 pub fn clients(plan: &Plan) -> Vec<String> {
     let client = &plan.client;
+    let has_sites = plan.topology().sites().names().len() > 1;
     let route = match client.route {
         RoutingPolicy::Sticky => client.move_after.map(|_| "clients move between nodes"),
         RoutingPolicy::Random => Some("clients ask random nodes"),
         RoutingPolicy::RoundRobin => Some("clients ask the nodes in turn"),
+        RoutingPolicy::TokenAware if has_sites => {
+            Some("clients ask a key's first replica in their site")
+        }
         RoutingPolicy::TokenAware => Some("clients ask a key's first replica"),
+        RoutingPolicy::RandomReplica if has_sites => {
+            Some("clients ask random replicas in their site")
+        }
+        RoutingPolicy::RandomReplica => Some("clients ask random replicas"),
         RoutingPolicy::Primary => Some("clients write to the first node, and read from the others"),
     };
     let failover = client.failover.then_some("clients leave a node that fails");
-    let mut phrases = Vec::from_iter(route.into_iter().chain(failover).map(str::to_owned));
+    let phrases = [route, failover, unused_members(plan)]
+        .into_iter()
+        .flatten();
+    let mut phrases = Vec::from_iter(phrases.map(str::to_owned));
     match client.retries {
         0 => {}
         1 => phrases.push("one retry after a failure".to_owned()),
         retries => phrases.push(format!("up to {retries} retries after a failure")),
     }
     phrases
+}
+
+/// Says so if clients will not use the nodes that become members. Otherwise a larger cluster would seem to be no better.
+fn unused_members(plan: &Plan) -> Option<&'static str> {
+    if plan.cluster.gateways > 0 || !plan.changes_members() {
+        return None;
+    }
+    if !plan.client.discovery {
+        return Some("clients know only the first members");
+    }
+    let has_join = |fault: &Fault| matches!(fault, Fault::Members(change) if change.join.is_some());
+    let never_move = plan.client.route == RoutingPolicy::Sticky && plan.client.move_after.is_none();
+    (never_move && plan.fault.iter().any(has_join))
+        .then_some("clients keep their node when others join")
 }
 
 /// Clauses that explain why a run's figures count more operations than the workload asks for, such as "each key of a scan counts".

@@ -2,6 +2,7 @@
 
 use crate::source::files::{FileRecord, folder_of_plan, working_folder};
 use crate::source::sources::ProtocolSources;
+use crate::source::stored::upgraded;
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::io::Error;
@@ -92,6 +93,7 @@ fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
     };
     let backend = manifest.get("backend").and_then(Value::as_str);
     let backend = backend.map_or_else(String::new, |name| format!("backend = {name:?}\n"));
+    let format = u32::deserialize(&manifest["format"]).unwrap_or(0);
     // A single run keeps its goals beside its plan.
     let oracles = manifest["oracles"].as_array().into_iter().flatten();
     let goals = oracles.filter(|oracle| oracle["goal"] == true).map(|goal| {
@@ -101,7 +103,7 @@ fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
     });
     Ok((
         name.to_owned(),
-        backend + &mended(text) + &String::from_iter(goals),
+        backend + &upgraded(text, format) + &String::from_iter(goals),
     ))
 }
 
@@ -158,14 +160,3 @@ fn short_name(path: &Path) -> String {
 }
 
 const MANIFEST: &str = "manifest.json";
-
-/// Repairs the stored text of a sweep's plan. Earlier releases wrote `goal = []` and `oracle = []` into the plan's last table; this moves
-/// those lines above the first table.
-#[must_use]
-pub fn mended(stored: &str) -> String {
-    let (values, tables) = stored.split_at(stored.find("\n[").unwrap_or(stored.len()));
-    let (strays, tables): (Vec<_>, Vec<_>) = tables
-        .split_inclusive('\n')
-        .partition(|line| ["goal = []\n", "oracle = []\n"].contains(line));
-    [values, &strays.concat(), &tables.concat()].concat()
-}

@@ -58,6 +58,7 @@ pub fn sharded(
         identity += &without_names(&plan_toml);
     }
     let shards = ShardsManifest {
+        format: ShardsManifest::FORMAT,
         name: sweep.name.clone(),
         plan_toml: record.manifest.plan_toml.clone(),
         fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),

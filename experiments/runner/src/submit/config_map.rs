@@ -71,8 +71,7 @@ impl ConfigMap {
             ShardedWork::Sweep(sweep) => &sweep.sources,
             ShardedWork::Search { .. } => &record.sources,
         };
-        let mut manifest =
-            json!({ "name": record.name, "plan_toml": record.plan_toml, "sources": sources });
+        let mut manifest = json!({ "format": record.format, "name": record.name, "plan_toml": record.plan_toml, "sources": sources });
         let mut contents = vec!["the plan".to_owned()];
         if let Some(mut files) = record.files.clone() {
             contents.extend(files.sha256.keys().cloned());

@@ -13,8 +13,8 @@ use tidemark_core::message::Method;
 use tidemark_core::wire::{RollReply, WaitingHints};
 
 impl Replica {
-    /// Builds the reply to an operator who asks for the cluster's members. It adds this node's waiting hints and log partitions to the
-    /// status in `members`.
+    /// Builds the reply to an operator who asks for the cluster's members. It adds this node's waiting hints and log partitions, and what
+    /// decides where keys belong, to the status in `members`.
     #[must_use]
     pub fn members_reply(&self, members: MembershipStatus) -> RollReply {
         let hints = self.local_store.hints.replicas();
@@ -22,7 +22,10 @@ impl Replica {
             target: target.to_string(),
             count: count as u64,
         });
+        let history = members.roll.roster.history().iter();
         RollReply {
+            history: history.map(ToString::to_string).collect(),
+            zones: self.view.zones.clone().into(),
             hints: hints.collect(),
             partitions: self.replication.partitions(),
             leading_term: self.leading_term(),

@@ -281,6 +281,7 @@ fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, C
     let options = config.replication.placement_options();
     view.removes_dead_members = config.membership.remove_after().is_some();
     view.sites = sites_in(options);
+    view.zones = config.zones.clone();
     view.is_by_site = ReplicasPerSite::of(options).is_some();
     Ok(view)
 }
