@@ -3,8 +3,10 @@
 use super::backends::SIM;
 use super::{Plan, check, foreign};
 use crate::backends::backends;
+use crate::client::RoutingPolicy;
+use crate::errors::at;
 use crate::estimate::cost;
-use crate::faults::{machine, roles};
+use crate::faults::{machine, roles, sites};
 use crate::figures::oracle;
 use crate::keys::{DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, SWEEP_KEYS, VARY};
 use crate::latency_files::{LatencyColumn, columns, read_files};
@@ -13,6 +15,7 @@ use crate::source::builtin::{LayerFiles, is_built_in, read};
 use crate::source::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
 use crate::source::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
 use crate::source::sources;
+use serde::Deserialize as _;
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use tidemark_console::diagnostic::error::{PlanError, PlanErrors};
@@ -170,6 +173,40 @@ impl UnresolvedPlan {
         early: &[PlanOverride],
         late: &[PlanOverride],
     ) -> Result<Plan, PlanErrors> {
+        let mut layers = self.layers(backend, early, late)?;
+        self.keep_clients_sticky_if_needed(&mut layers);
+        let mut plan = resolve(&layers).map_err(|errors| layers.locate(errors))?;
+        // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
+        if backend == SIM.0
+            && let Some(modelled) = modelled(&plan)
+        {
+            let reason = |error| {
+                format!(
+                    "the model of {} cannot run this plan: {error:#}",
+                    plan.system.kind
+                )
+            };
+            plan = modelled.map_err(|error| {
+                layers.locate(vec![PlanError::new(at("system"), reason(error))])
+            })?;
+        }
+        let mut errors = machine::check::in_backend(&plan, backend);
+        errors.extend(cost::in_backend(&plan, backend));
+        errors.extend(foreign::in_backend(&plan, backend));
+        if errors.is_empty() {
+            Ok(plan)
+        } else {
+            Err(layers.locate(errors))
+        }
+    }
+
+    /// Merges the plan's files with the changes for a back-end, and with the overrides of [`Self::plan_with_overrides`].
+    pub(super) fn layers(
+        &self,
+        backend: &str,
+        early: &[PlanOverride],
+        late: &[PlanOverride],
+    ) -> Result<Layers, PlanErrors> {
         let mut layers = self.files.clone();
         for (seam, kind) in DEFAULT_KINDS {
             let choice = layers.table.entry(seam);
@@ -183,31 +220,33 @@ impl UnresolvedPlan {
             layers.change(change)?;
         }
         layers.table.retain(|key, _| !SWEEP_KEYS.contains(&key));
-        let mut plan = resolve(&layers).map_err(|errors| layers.locate(errors))?;
-        // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
-        if backend == SIM.0
-            && let Some(modelled) = modelled(&plan)
-        {
-            let reason = |error| {
-                format!(
-                    "the model of {} cannot run this plan: {error:#}",
-                    plan.system.kind
-                )
-            };
-            plan = modelled.map_err(|error| {
-                layers.locate(vec![PlanError::new(
-                    crate::errors::at("system"),
-                    reason(error),
-                )])
-            })?;
+        Ok(layers)
+    }
+
+    /// Replaces an inherited route `random-replica` with `sticky`, if the plan adds gateways or `move_after`, which rule that route out. So a
+    /// plan can extend `systems/cassandra` in these ways without naming a route.
+    fn keep_clients_sticky_if_needed(&self, layers: &mut Layers) {
+        let setting = |table: &str, key: &str| layers.table.get(table)?.get(key);
+        let route = setting("client", "route")
+            .cloned()
+            .map(RoutingPolicy::deserialize);
+        if !matches!(route, Some(Ok(RoutingPolicy::RandomReplica))) {
+            return;
         }
-        let mut errors = machine::check::in_backend(&plan, backend);
-        errors.extend(cost::in_backend(&plan, backend));
-        errors.extend(foreign::in_backend(&plan, backend));
-        if errors.is_empty() {
-            Ok(plan)
-        } else {
-            Err(layers.locate(errors))
+        let has_gateways = setting("cluster", "gateways").and_then(Toml::as_integer) > Some(0);
+        let gateways_layer = layers
+            .layer_of(&at("cluster.gateways"))
+            .filter(|_| has_gateways);
+        let moves = setting("client", "move_after").is_some();
+        let moves_layer = layers.layer_of(&at("client.move_after")).filter(|_| moves);
+        let route_layer = layers.layer_of(&at("client.route"));
+        // A stored plan has merged its layers into one.
+        let is_overruled =
+            |layer: Option<usize>| layer > route_layer || self.is_stored && layer == route_layer;
+        if (is_overruled(gateways_layer) || is_overruled(moves_layer))
+            && let Some(Toml::Table(client)) = layers.table.get_mut("client")
+        {
+            client.remove("route");
         }
     }
 
@@ -375,7 +414,7 @@ fn resolve(layers: &Layers) -> Result<Plan, Vec<PlanError>> {
     let mut errors = Vec::new();
     read_files(&mut value, &Path::default(), &mut errors);
     roles::spell_out(&mut value);
-    let site_errors = machine::sites::replace_all(&mut value);
+    let site_errors = sites::replace_all(&mut value);
     if !site_errors.is_empty() {
         errors.extend(site_errors);
         return Err(errors);

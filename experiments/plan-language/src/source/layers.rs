@@ -207,6 +207,11 @@ impl Layers {
         path.clone()
     }
 
+    /// The number of the highest layer that sets `path`, counted from the lowest.
+    pub(crate) fn layer_of(&self, path: &Path) -> Option<usize> {
+        Some(self.find(path, KeyOrValue::Value)?.layer)
+    }
+
     /// Where `path` is written: in the highest layer that sets it, or else in the highest layer that sets a part of its value.
     fn find(&self, path: &Path, side: KeyOrValue) -> Option<Location> {
         let layers = || self.layers.iter().enumerate().rev();

@@ -139,7 +139,10 @@ impl System {
             let list = fault.list(duration).replace("{clocks}", clocks);
             writeln!(text, "condition.{label:?} = {{ fault = {list} }}")?;
         }
-        let sets: Vec<_> = sets.iter().map(|set| (*set).to_owned()).collect();
+        // Each client stays with its own node, so that a fault strikes the same clients in every preset.
+        let sticky = ["client.route=sticky", "client.failover=false"];
+        let sticky = sticky.iter().filter(|_| self.is_preset());
+        let sets: Vec<_> = sticky.chain(sets).map(|set| (*set).to_owned()).collect();
         UnresolvedPlan::inner(name, &text, &sets)
     }
 }
