@@ -3,3 +3,5 @@
 pub mod machine;
 pub mod members;
 pub mod roles;
+mod site_names;
+pub(crate) mod sites;

@@ -1,5 +1,6 @@
 //! What a plan varies: `[vary]` has axes with cases. Each combination of cases is a cell, which runs with each seed.
 
+mod as_written;
 mod axis;
 pub(crate) mod backend_axis;
 pub(crate) mod backend_choice;
@@ -16,6 +17,7 @@ use crate::keys::{GOAL, ORACLE, PLOT, REPORT, SEED, VARY};
 use crate::source::files::{FileRecord, named_in};
 use crate::source::sources::{ProtocolSources, drop_defaults};
 use anyhow::Context as _;
+use as_written::WrittenValues;
 use axis::{Axis, case_indices};
 use check::{find_contradiction, find_duplicate_or_misnamed_cell};
 use name::{CellName, make_slugs_unique};
@@ -57,6 +59,8 @@ pub struct Sweep {
     pub precision: Option<Precision>,
     /// The plan's keys `vary`, `goal`, `oracle` and `plot`, as written.
     aside: Table,
+    /// The settings of `plan` that its cells may resolve differently.
+    written: WrittenValues,
     /// The plan's folder. File names in the plan's `vary`, `goal`, `oracle` and `plot` keys are relative to it.
     plan_folder: PathBuf,
     /// The value of `backend`, as written in a plan.
@@ -161,10 +165,11 @@ impl Sweep {
         let as_written: Table = cells
             .flat_map(|cell| base.files.sections_replaced_by(&cell.plan.files))
             .collect();
-        if as_written.is_empty() {
+        if as_written.is_empty() && self.written.is_empty() {
             return Ok(resolved);
         }
         let mut table: Table = resolved.parse()?;
+        self.written.restore(&mut table);
         table.extend(as_written);
         Ok(toml::to_string(&table)?)
     }
@@ -289,6 +294,11 @@ impl UnresolvedPlan {
         let mut aside = self.aside();
         aside.retain(|key, _| [VARY, GOAL, ORACLE, PLOT].contains(&key));
         let varying_axes = drop_constant_axes(&axes, &mut cells);
+        let written = if axes.is_empty() {
+            WrittenValues::default()
+        } else {
+            WrittenValues::of(&self.layers(backend, &[], &[])?.table, base.client.route)?
+        };
         let mut sweep = Sweep {
             name: self.name.clone(),
             backend: backend.to_owned(),
@@ -301,6 +311,7 @@ impl UnresolvedPlan {
             by_backend: false,
             precision: None,
             aside,
+            written,
             plan_folder: whole.finder.plan_folder().to_owned(),
             backend_toml: backend.into(),
         };

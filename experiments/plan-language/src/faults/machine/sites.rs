@@ -3,15 +3,14 @@
 //! Partitions are left as they are, because the network knows their sites.
 
 use super::{FaultKind, RandomTargets, is_role};
-use crate::errors::at;
+use crate::faults::site_names::site_error;
 use serde::Deserialize as _;
 use serde_json::Value;
-use tidemark_console::diagnostic::error::{PlanError, meant};
+use tidemark_console::diagnostic::error::PlanError;
 use tidemark_console::diagnostic::path::Path;
 use tidemark_core::event::FaultType;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::registry::Options;
-use tidemark_core::topology::Topology;
 use tidemark_network::NetworkSpec;
 use tidemark_network::site::{SiteLink, check_site, participants, site_names};
 
@@ -41,44 +40,6 @@ pub fn replace_sites(table: &mut Options, spec: &NetworkSpec, path: &Path) -> Ve
     errors
 }
 
-/// Replaces the names of sites in a plan that has not been checked yet. Returns the mistakes.
-pub(crate) fn replace_all(plan: &mut Value) -> Vec<PlanError> {
-    let Some(spec) = network_spec(plan) else {
-        return Vec::new();
-    };
-    let mut errors = Vec::new();
-    for part in ["network", "fault"] {
-        let tables = plan.get_mut(part).and_then(Value::as_array_mut);
-        for (index, table) in tables.into_iter().flatten().enumerate() {
-            if let Some(table) = table.as_object_mut() {
-                errors.extend(replace_sites(table, &spec, &at(part).index(index)));
-            }
-        }
-    }
-    errors
-}
-
-/// Reads the participants and sites from an unchecked plan. `None` if the plan has a mistake that later checks will report.
-fn network_spec(plan: &Value) -> Option<NetworkSpec> {
-    let names = |pointer| {
-        plan.pointer(pointer)
-            .map_or(Ok(Vec::new()), Vec::deserialize)
-            .ok()
-    };
-    let sites = Topology::new(&names("/cluster/sites")?, &names("/cluster/zones")?).to_list();
-    let count = |pointer| match plan.pointer(pointer) {
-        Some(count) => u16::deserialize(count).ok().filter(|count| *count <= 1_000),
-        None => Some(0),
-    };
-    let nodes = (1..=count("/cluster/nodes")? + count("/cluster/spares")?).map(NodeId::node);
-    let gateways = (1..=count("/cluster/gateways")?).map(NodeId::gateway);
-    let clients = (1..=count("/client/count")?).map(NodeId::client);
-    Some(NetworkSpec {
-        sites,
-        ..NetworkSpec::perfect(nodes.chain(gateways).chain(clients).collect())
-    })
-}
-
 /// Expands a link that names a site, like `eu -> us`, into links between participants; `None` if the link names no site.
 fn links_of(text: &str, spec: &NetworkSpec, path: Path) -> Result<Option<Vec<String>>, PlanError> {
     if text.split("->").any(|end| is_role(end.trim())) {
@@ -89,7 +50,7 @@ fn links_of(text: &str, spec: &NetworkSpec, path: Path) -> Result<Option<Vec<Str
         return Ok(None);
     };
     for site in link.sites() {
-        check_site(site, spec).map_err(|reason| site_error(&path, site, &reason, spec))?;
+        check_site(site, spec).map_err(|reason| site_error(&path, site, &reason, spec, &[]))?;
     }
     let links = link.patterns(spec).take(MAX_LINKS + 1);
     let links: Vec<_> = links.map(String::from).collect();
@@ -144,7 +105,7 @@ fn replace_machines(
             Ok(()) => format!("the site {name:?} has no node"),
             Err(reason) => reason,
         };
-        let error = site_error(&path, name, &reason, spec);
+        let error = site_error(&path, name, &reason, spec, &RANDOM_TARGETS);
         errors.push(if is_list {
             error
         } else {
@@ -186,17 +147,6 @@ fn expand_items(list: &mut Vec<Value>, mut expand: impl FnMut(usize, &str) -> Op
             list[index] = first;
             list.extend(others);
         }
-    }
-}
-
-/// The error for a site `name` that cannot be used, with a suggestion if it looks misspelled.
-fn site_error(path: &Path, name: &str, reason: &str, spec: &NetworkSpec) -> PlanError {
-    let error = PlanError::new(path.clone(), format!("{path}: {reason}")).also(at("cluster"));
-    let topology = spec.topology();
-    let choices = topology.names().chain(RANDOM_TARGETS);
-    match meant(name, choices).filter(|choice| *choice != name) {
-        Some(choice) => error.label(format!("did you mean `{choice}`?")),
-        None => error,
     }
 }
 

@@ -1,9 +1,10 @@
 //! The machines that a fault strikes: named ones, or some drawn at random.
 
 use crate::Plan;
+use crate::faults::site_names::MachineName;
 use crate::request::below;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::id::NodeId;
 
@@ -21,26 +22,6 @@ pub enum FaultTargets {
     One(#[schemars(with = "MachineName")] NodeId),
     /// These machines.
     These(#[schemars(with = "Vec<MachineName>")] Vec<NodeId>),
-}
-
-/// Provides the JSON schema of a machine's name. The schema also accepts the name of a site, so that text editors do not flag it. Sites are
-/// replaced by their machines before the plan is checked.
-struct MachineName;
-
-impl JsonSchema for MachineName {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Machine".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = NodeId::json_schema(generator);
-        schema.remove("pattern");
-        schema
-    }
 }
 
 /// Which machines a fault picks at random. It picks among those that are not affected already. The random choice depends on the fault's

@@ -1,10 +1,12 @@
 //! Membership changes as written in plans, beside the faults. They are not undone when everything heals.
 
 mod schedule;
+pub(crate) mod sites;
 
 pub(crate) use schedule::check;
 pub use schedule::{ScheduledChange, steps};
 
+use super::site_names::MachineName;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -40,10 +42,20 @@ pub struct MemberChange {
     expecting = "write a node like \"n4\", \"any\", or a list of them"
 )]
 pub enum OneOrMoreNodes {
-    /// One node.
-    One(NodeTarget),
+    /// One node. In a plan's file, a site or a zone stands for all its spares in a join, and for all its members in a leave.
+    One(#[schemars(with = "NodeOrSite")] NodeTarget),
     /// These nodes, one after the other.
-    These(Vec<NodeTarget>),
+    These(#[schemars(with = "Vec<NodeOrSite>")] Vec<NodeTarget>),
+}
+
+/// A node, or the name of a site or a zone.
+// Sites are replaced by their nodes before the plan is checked. The schema accepts them, so that text editors do not flag them.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "its schema is all that is asked for")]
+enum NodeOrSite {
+    Drawn(RandomNode),
+    Named(MachineName),
 }
 
 /// A node by its name, or one drawn at random.

@@ -30,12 +30,17 @@ impl ScheduledChange {
     /// Creates a scheduled change. Without a `name`, it is named after what changes, like `n6 joins`.
     #[must_use]
     pub fn new(at: Duration, name: Option<String>, change: MembershipChange) -> Self {
-        let name = name.unwrap_or_else(|| match change {
+        let name = name.unwrap_or_else(|| Self::default_name(change));
+        Self { at, name, change }
+    }
+
+    /// Says what changes, like `n6 joins`.
+    pub(crate) fn default_name(change: MembershipChange) -> String {
+        match change {
             MembershipChange::Join(node) => format!("{node} joins"),
             MembershipChange::Leave(node) => format!("{node} leaves"),
             MembershipChange::Replace { old, new } => format!("{new} replaces {old}"),
-        });
-        Self { at, name, change }
+        }
     }
 }
 
