@@ -1,6 +1,7 @@
 //! What `plan check` and reports say about settings that matter in a large run.
 
 use crate::backends::SIM;
+use crate::cluster::zone_balance::planned_imbalance;
 use crate::estimate::run_time;
 use crate::faults::machine::FaultKind;
 use crate::{Fault, Plan, Sweep, workload};
@@ -24,10 +25,10 @@ pub fn notes(plan: &Plan) -> Vec<String> {
         );
         lines.join("\n").replace(SPACE, " ")
     });
-    let rollback = rollback_warning(plan).map(|warning| format!("warning: {warning}"));
+    let warnings = setting_warnings(plan).map(|warning| format!("warning: {warning}"));
     trace
         .into_iter()
-        .chain(rollback)
+        .chain(warnings)
         .chain(setting_notes(plan))
         .collect()
 }
@@ -46,8 +47,41 @@ pub fn warnings(plan: &Plan) -> Vec<String> {
     of_trace
         .into_iter()
         .flatten()
-        .chain(rollback_warning(plan))
+        .chain(setting_warnings(plan))
         .collect()
+}
+
+/// A warning if a membership change makes zones or sites unequal with one of the first `seeds`, although it does not with the plan's own seed. A
+/// change that takes `"any"` node depends on the seed.
+#[must_use]
+pub fn warning_of_other_seeds(plan: &Plan, seeds: &[u64]) -> Option<String> {
+    if !plan.changes_members() || planned_imbalance(plan).is_some() {
+        return None;
+    }
+    seeds.iter().take(MAX_SEEDS).find_map(|&seed| {
+        let warning = planned_imbalance(&Plan {
+            seed,
+            ..plan.clone()
+        })?;
+        Some(format!("Seed {seed}: {warning}"))
+    })
+}
+
+fn setting_warnings(plan: &Plan) -> impl Iterator<Item = String> {
+    rollback_warning(plan)
+        .into_iter()
+        .chain(planned_imbalance(plan))
+        .chain(unknown_hosts_warning(plan))
+}
+
+/// Warns if clients choose nodes by key, although a log gives keys other hosts without a change of the members.
+fn unknown_hosts_warning(plan: &Plan) -> Option<String> {
+    let log = plan.log().filter(|_| plan.system.kind == OWN)?;
+    let moves_keys =
+        log.split_keys.is_some() || log.split_rate.is_some() || log.reassign_after.is_some();
+    let warning = "Clients do not learn when a partition splits or gets another host, so this client.route may then ask nodes that are \
+        no replicas of the key.";
+    (moves_keys && plan.client.route.is_by_key()).then(|| warning.to_owned())
 }
 
 /// Warns if one attempt at a write can be rolled back although another is acknowledged. No coordinator can rule that out, because it
@@ -190,3 +224,5 @@ fn phi_warning(plan: &Plan) -> Option<String> {
 
 /// A sweep counts as long if its runs are estimated to take this many seconds of CPU time together.
 const LONG_SWEEP_S: f64 = 8.0;
+/// How many seeds of a sweep are checked for a warning.
+const MAX_SEEDS: usize = 20;

@@ -2,3 +2,4 @@
 
 pub(crate) mod sites;
 pub(crate) mod unequal_nodes;
+pub mod zone_balance;

@@ -126,7 +126,9 @@ fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
         text += &escaped(&note);
         text.push('\n');
     }
-    if let Some(warning) = plans.iter().copied().find_map(unequal_zones) {
+    let zone_warning =
+        |plan| unequal_zones(plan).or_else(|| advice::warning_of_other_seeds(plan, &sweep.seeds));
+    if let Some(warning) = plans.iter().copied().find_map(zone_warning) {
         text += &format!("warning: {}\n", escaped(&warning));
     }
     if let Some(suggestion) = advice::reported_figures(&sweep) {

@@ -601,6 +601,22 @@ fn manual_faults_have_the_keys_and_the_targets_of_a_plan() {
     });
 }
 
+/// If this fails, an operator makes the zones unequal without being told, or is warned although the spare is in the right zone.
+#[test]
+fn a_replacement_in_another_zone_is_warned_of() {
+    let up = Up::start(&["cluster={ nodes = 3, spares = 2, zones = ['a', 'b', 'c'] }"]);
+    let said = up.say(&["cluster", "replace", "n2", "n5"]);
+    assert!(!said.contains("warning"), "{said}");
+    up.until("n2 is replaced", |status| {
+        let config = status.roll.as_ref();
+        config
+            .is_some_and(|config| config.members == ["n1", "n5", "n3"] && config.awaited.is_empty())
+    });
+    let said = up.say(&["cluster", "replace", "n3", "n4"]);
+    assert!(said.contains("a has 2 nodes, and c has 0 nodes"), "{said}");
+    assert!(said.contains("the next node of c is n6"), "{said}");
+}
+
 /// If this fails, orders go to a first member that is cut off, and never complete.
 #[test]
 fn members_change_while_the_first_is_cut_off() {

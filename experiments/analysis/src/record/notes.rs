@@ -32,6 +32,8 @@ impl RunFolder {
 pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
     let warnings = BTreeSet::from_iter(plans.iter().flat_map(advice::warnings));
     let mut notes = Vec::from_iter(warnings);
+    let of_other_seeds = |plan| advice::warning_of_other_seeds(plan, &figures.facts.seeds);
+    notes.extend(plans.iter().find_map(of_other_seeds));
     notes.extend(
         plans
             .iter()

@@ -6,11 +6,12 @@ use tidemark_core::id::NodeId;
 use tidemark_core::topology::Place;
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::client::RoutingPolicy;
+use tidemark_plan_language::cluster::zone_balance::ZoneSize;
 use tidemark_plan_language::request::{InsertOrder, RecordNames};
 use tidemark_replica::config::partitioner;
 use tidemark_replica::partitioner::Partitioner;
 use tidemark_replica::replication::quorum::{CoordinatorPolicy, ReadSet};
-use tidemark_stats::words::{counted, percent};
+use tidemark_stats::words::percent;
 use tidemark_store_interface::system::OWN;
 
 /// Returns a warning with a remedy for the first plan whose ring spreads keys too unevenly over the nodes; `None` if no plan does. A ring
@@ -59,22 +60,22 @@ pub fn unequal_zones(plan: &Plan) -> Option<String> {
         let place = topology.place(node);
         let load = loads.entry(place.zone?).or_default();
         load.site = compared_site(plan, place);
-        load.nodes += 1;
-        load.weight += place.weight;
+        load.size.nodes += 1;
+        load.size.weight += place.weight;
         load.share += share;
     }
     let pairs = loads
         .iter()
         .flat_map(|high| loads.iter().map(move |low| [high, low]));
     let ratio = |[(_, high), (_, low)]: &[(&&str, &ZoneLoad); 2]| {
-        (high.share / high.weight) / (low.share / low.weight)
+        (high.share / high.size.weight) / (low.share / low.size.weight)
     };
     let [(full_zone, full), (other_zone, other)] = pairs
-        .filter(|[(_, high), (_, low)]| high.site == low.site && high.weight < low.weight)
+        .filter(|[(_, high), (_, low)]| high.site == low.site && high.size.weight < low.size.weight)
         .filter(|pair| ratio(pair) > MAX_ZONE_RATIO)
         .max_by(|left, right| ratio(left).total_cmp(&ratio(right)))?;
-    let [high, low] = [full, other].map(|load| percent(load.share / load.weight));
-    let [full_size, other_size] = [full, other].map(ZoneLoad::size);
+    let [high, low] = [full, other].map(|load| percent(load.share / load.size.weight));
+    let [full_size, other_size] = [full, other].map(|load| load.size.describe());
     let has_weights = nodes.iter().any(|node| topology.place(*node).weight != 1.0);
     let unit = if has_weights {
         "a unit of weight"
@@ -91,22 +92,9 @@ pub fn unequal_zones(plan: &Plan) -> Option<String> {
 #[derive(Default)]
 struct ZoneLoad<'a> {
     site: Option<&'a str>,
-    nodes: u64,
-    weight: f64,
+    size: ZoneSize,
     /// The sum of the shares of all keys that the nodes hold.
     share: f64,
-}
-
-impl ZoneLoad<'_> {
-    /// Describes the zone's size, like `2 nodes` or `2 nodes, weight 6`.
-    fn size(&self) -> String {
-        let nodes = counted(self.nodes, "nodes");
-        if self.weight == self.nodes as f64 {
-            nodes
-        } else {
-            format!("{nodes}, weight {}", self.weight)
-        }
-    }
 }
 
 /// Returns the node's site if the plan sets the number of replicas per site. Sites may then differ by design, so the node's share of keys

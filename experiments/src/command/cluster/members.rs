@@ -9,14 +9,17 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::program::program;
-use tidemark_console::terminal::print;
+use tidemark_console::terminal::{escaped, print};
 use tidemark_core::id::NodeId;
+use tidemark_core::topology::Topology;
 use tidemark_core::wire::RollReply;
 use tidemark_harness::operator::{Answers, MembershipReport, Sides, lone_canceller, overview};
 use tidemark_live::control;
 use tidemark_live::interactive::node_selector::option;
 use tidemark_live::standalone::StandaloneCluster;
+use tidemark_plan_language::cluster::zone_balance::{Imbalance, Remedy};
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
+use tidemark_replica::partitioner::{MemberList, MembershipChange};
 
 #[derive(clap::Args)]
 pub(in crate::command) struct ClusterLocation {
@@ -77,7 +80,13 @@ impl ClusterLocation {
                 print("the change is cancelled\n")?;
             }
         }
-        print(&format!("{}\n", self.progress(&membership)))
+        print(&format!("{}\n", self.progress(&membership)))?;
+        if let OrderAction::Begin(change) = order.action
+            && let Some(warning) = zone_warning(&membership, change)
+        {
+            print(&format!("warning: {}\n", escaped(&warning)))?;
+        }
+        Ok(())
     }
 
     /// Waits until a second node knows of a cancel, and warns if none learns of it.
@@ -194,6 +203,27 @@ impl ClusterLocation {
         };
         format!("{} cluster {words}{location}", program())
     }
+}
+
+/// A warning if `change` makes the zones unequal, given the reply of the node that has begun it. That reply has no weights, so nodes are counted.
+fn zone_warning(membership: &RollReply, change: MembershipChange) -> Option<String> {
+    let history = membership.history.iter();
+    let members: Option<MemberList> = history
+        .map(|earlier| earlier.parse::<MembershipChange>().ok())
+        .collect();
+    let topology = Topology::of_zones(&membership.zones);
+    let imbalance = Imbalance::after(&topology, &members?, &[change])?;
+    // A small cluster completes the change before anybody could cancel it, so the remedy is one for afterwards.
+    let remedy = match imbalance.remedy {
+        Remedy::OtherSpare { misplaced, instead } => {
+            format!(
+                " If the cluster has that spare, let {instead} join, and then {misplaced} leave."
+            )
+        }
+        Remedy::Join(spare) => format!(" If the cluster has that spare, let {spare} join too."),
+        Remedy::Weights => String::new(),
+    };
+    Some(imbalance.description + &remedy)
 }
 
 /// True if the change in progress has been cancelled, and is being undone.
