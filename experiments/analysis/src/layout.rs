@@ -1,9 +1,10 @@
 //! What a plan tells the metrics about its store: which kind it is, where its keys are, and which links its faults affect.
 
+use crate::ring::ideal::IdealRing;
 use std::sync::{Arc, LazyLock};
 use tidemark_core::event::{DetailLevel, FaultSpan};
 use tidemark_core::id::NodeId;
-use tidemark_metrics::cause::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};
+use tidemark_metrics::cause::{ClusterLayout, IdealMove, LinkLookup, QuorumSizes, ReplicaLookup};
 use tidemark_metrics::collections::Collection;
 use tidemark_metrics::measured::StoreTraits;
 use tidemark_network::Network;
@@ -68,6 +69,8 @@ pub fn layout(plan: &Plan) -> ClusterLayout {
         replicas: (is_own && !hides_moves).then(|| replica_lookup(plan)),
         quorums: if is_own { quorum_sizes(plan) } else { None },
         affects: Some(link_lookup(plan)),
+        ideal_move: IdealRing::of(plan)
+            .map(|ring| -> IdealMove { Arc::new(move |before, after| ring.moved(before, after)) }),
         only_faults_lose_requests: is_own && only_delays,
         records_faulty_messages: plan.events >= DetailLevel::Faults,
     }

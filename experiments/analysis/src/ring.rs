@@ -1,5 +1,6 @@
 //! Measures how a plan's partitioner distributes keys, also after nodes join or leave and on the sides of a partition.
 
+pub(crate) mod ideal;
 mod uneven;
 
 pub use uneven::{unequal_zones, uneven_ring};

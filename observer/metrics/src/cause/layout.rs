@@ -1,6 +1,6 @@
 //! Which nodes hold each key, and which links each fault affects: according to the plan, and according to the messages that were lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,8 @@ pub struct ClusterLayout {
     pub quorums: Option<QuorumSizes>,
     /// Looks up whether one of the plan's network faults affects a link.
     pub affects: Option<LinkLookup>,
+    /// Computes the smallest share of copies that a membership change must move; `None` if all nodes hold equal shares.
+    pub ideal_move: Option<IdealMove>,
     /// Whether, without faults, every request reaches its node and gets an answer in the end.
     pub only_faults_lose_requests: bool,
     /// Whether the history has every message that a fault touched.
@@ -26,6 +28,9 @@ pub struct ClusterLayout {
 
 /// Returns the replicas of a key; `None` if they are not known.
 pub type ReplicaLookup = Arc<dyn Fn(&[u8]) -> Option<Vec<NodeId>> + Send + Sync>;
+
+/// Returns the smallest share of copies that must move if the members change from the first set to the second.
+pub type IdealMove = Arc<dyn Fn(&BTreeSet<NodeId>, &BTreeSet<NodeId>) -> f64 + Send + Sync>;
 
 /// Returns whether a fault affects the link between two participants, in either direction; `None` if the plan does not tell.
 pub type LinkLookup = Arc<dyn Fn(&FaultSpan, NodeId, NodeId) -> Option<bool> + Send + Sync>;

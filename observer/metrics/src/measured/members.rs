@@ -23,7 +23,7 @@ pub struct MemberChange {
     pub members: u64,
     /// The share of all copies of keys that moved: they are on a node that had no copy of that key before the change.
     pub moved: MaybeMeasured<Rate>,
-    /// The smallest share of copies that the change must move, if keys are spread evenly over the nodes.
+    /// The smallest share of copies that the change must move, if keys are spread as evenly as weights and zones allow.
     pub ideal: f64,
     /// Keys that nodes handed over; a key that is sent twice counts twice.
     pub sent_keys: u64,

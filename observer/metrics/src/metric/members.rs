@@ -2,7 +2,8 @@
 //!
 //! A copy has moved if a node that held nothing of an older key comes to hold it during the change. The ideal is what consistent
 //! hashing moves if keys are spread evenly (Karger et al., STOC 1997): a node that joins n members takes over 1 / (n + 1) of all
-//! copies, and one that leaves or is replaced had 1 / n. The first members are the nodes that held something then.
+//! copies, and one that leaves or is replaced had 1 / n. The first members are the nodes that held something then. If nodes have
+//! weights, zones or replicas per site, the plan's layout gives the ideal.
 //!
 //! A ring that heals itself begins changes that no plan lists. They end when a node first adopts a later configuration without a change.
 
@@ -121,6 +122,8 @@ impl Metric for MembershipChanges {
             replicas,
             mut members,
         } = self.initial.clone().unwrap_or_default();
+        // Unlike `members`, this includes the nodes that held no key.
+        let mut planned_members = BTreeSet::from_iter((1..=run.nodes).map(NodeId::node));
         let nothing = MovedKeys::default();
         let change = |Change { span, is_complete }: Change<'_>| {
             let count = members.len() as u64;
@@ -130,13 +133,14 @@ impl Metric for MembershipChanges {
             } else {
                 count
             };
+            let planned_after = members_after(&planned_members, span);
+            let ideal = match &run.layout.ideal_move {
+                Some(ideal_move) => ideal_move(&planned_members, &planned_after),
+                None => 1.0 / holders.max(1) as f64,
+            };
             if is_complete {
-                // A joining node was no member, and a leaving one was; of the two nodes in a replacement, one was.
-                for node in &span.targets.nodes {
-                    if !members.remove(node) {
-                        members.insert(*node);
-                    }
-                }
+                members = members_after(&members, span);
+                planned_members = planned_after;
             }
             let moved = self.moved.get(&span.from).unwrap_or(&nothing);
             let is_older = |stored: &&Duration| **stored < span.from;
@@ -156,7 +160,7 @@ impl Metric for MembershipChanges {
                         MaybeMeasured::Known(deflated((moved, copies as u64), 1.0))
                     }
                 },
-                ideal: 1.0 / holders.max(1) as f64,
+                ideal,
                 sent_keys: moved.sent_keys,
                 sent_bytes: moved.sent_bytes,
             }
@@ -225,6 +229,12 @@ impl MembershipChanges {
             .rfind(|span| span.is_membership_change() && span.from <= at && at <= span.until)?;
         Some(planned.from)
     }
+}
+
+/// The members once a change is complete.
+fn members_after(before: &BTreeSet<NodeId>, change: &FaultSpan) -> BTreeSet<NodeId> {
+    // A joining node was no member, and a leaving one was; of the two nodes in a replacement, one was.
+    before ^ &BTreeSet::from_iter(change.targets.nodes.iter().copied())
 }
 
 /// If this event says that the cluster has begun to remove a member or to take one back, returns a record of that membership change. Its

@@ -1,6 +1,7 @@
 //! What metrics need to know about the whole run when they report.
 
 use crate::appends::AppendedRecords;
+use crate::cause::ClusterLayout;
 use crate::judge::{LostWrite, StalenessJudge};
 use crate::measured::{FigureSelection, LEFT_OUT};
 use crate::phases::{Phase, Phases};
@@ -15,6 +16,8 @@ pub(crate) struct RunContext<'a> {
     pub(crate) seed: u64,
     /// How many nodes held keys at the start; 0 if that is not known.
     pub(crate) nodes: u16,
+    /// What the plan says about the cluster.
+    pub(crate) layout: &'a ClusterLayout,
     /// True if nodes hold keys that appear in no event, as after a bulk load.
     pub(crate) has_hidden_keys: bool,
     pub(crate) detail: DetailLevel,

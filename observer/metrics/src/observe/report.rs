@@ -18,6 +18,7 @@ impl RunObserver {
         let run = RunContext {
             seed: self.facts.seed,
             nodes: self.facts.nodes,
+            layout: &self.facts.layout,
             has_hidden_keys: self.facts.has_hidden_keys,
             detail: self.facts.detail,
             selection: self.facts.selection.as_ref(),
