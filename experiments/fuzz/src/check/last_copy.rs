@@ -9,7 +9,7 @@
 mod gap;
 
 use super::check_result::{CheckResult, ViolatedKey, outside_conditions};
-use super::features::{destructive_changes, has_option};
+use super::features::{destructive_changes, has_option, prunes_clocks};
 use super::message_faults::repeated_writes;
 use super::storage_loss::disk_losses;
 use crate::run::trial_run::TrialRun;
@@ -168,6 +168,10 @@ impl WriteTrail<'_> {
                 "versioning",
                 "choose one with clocks, so that no older value takes the place of a write",
             );
+        }
+        if prunes_clocks(self.trial.plan) && !drop.versions.is_empty() {
+            let cause = "a pruned clock does not show whether a write has replaced an acknowledged one, or destroyed it";
+            return LossCause::Design(outside_conditions(cause, "set versioning.prune = \"off\""));
         }
         let by_design = match drop.location.hint_for {
             Some(_) => self.discarded_hint(drop),

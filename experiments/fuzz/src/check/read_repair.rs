@@ -15,6 +15,7 @@ use tidemark_core::event::{
     DeliveryOutcome, Event, MachineChange, Operation, OperationKind, Outcome,
 };
 use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 
 /// The last successful read of a key, and what happened to the key since that read began.
@@ -63,7 +64,8 @@ pub(crate) fn check_read_repair(
     result
 }
 
-/// For each node, the last time at which it died, had its disk damaged, refused a message, or missed a repair.
+/// For each node, the last time at which it died, had its disk damaged, refused a message, missed a repair, or took a step of
+/// a membership change. Before such a step, a key may have had other replicas.
 fn last_disturbances(events: &[Event]) -> BTreeMap<NodeId, Duration> {
     let mut disturbances: BTreeMap<NodeId, Duration> = BTreeMap::new();
     for event in events {
@@ -74,6 +76,9 @@ fn last_disturbances(events: &[Event]) -> BTreeMap<NodeId, Duration> {
                 (*node, *at)
             }
             Event::Refused { at, node, .. } => (*node, *at),
+            Event::Upkeep(step) if step.kind == MaintenanceKind::MembersChanged => {
+                (step.node, step.at)
+            }
             Event::Fate(message)
                 if message.method == Method::Repair.name()
                     && message.verdict == DeliveryOutcome::Lost =>
