@@ -56,7 +56,7 @@ fn a_falsified_run_breaks_the_laws() {
         run.events
             .retain(|event| !matches!(event, Event::Machine { .. }));
     };
-    let falsifications: [(Check, fn(&mut SimulatedRun)); _] = [
+    let falsifications: [(Check, Falsification); _] = [
         (recount::check, falsify_figure),
         (agreement::check, falsify_figure),
         (strikes::check, spare_node),
@@ -144,6 +144,7 @@ impl Search {
 }
 
 type Check = fn(&DrawnPlan, &SimulatedRun) -> Findings;
+type Falsification = fn(&mut SimulatedRun);
 
 const LAWS: [(&str, Check); 6] = [
     ("strikes", strikes::check),

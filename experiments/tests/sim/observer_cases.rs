@@ -64,6 +64,20 @@ fn slow_writes_hide_no_stall_of_a_closed_loop() {
     assert!(said.contains("closed loop did not send"), "{said}");
 }
 
+/// If this fails, a closed loop meets a goal on how long failures take, without the requests that it did not send during a stall.
+#[test]
+fn a_closed_loop_hides_no_slow_failures() {
+    let bench = Workbench::with_plan(
+        "duration = '4s'
+        cluster.nodes = 3
+        replication = { kind = 'strict', r = 2, w = 2, timeout = '100ms' }
+        client = { count = 6, arrivals = 'closed', think = '20ms', update = 'blind', timeout = '2s' }
+        fault = [{ at = '1700ms', every = '600ms', for = '400ms', pause = 'all' }]",
+    );
+    let said = bench.says("run plan.toml --goal latency_get_failed_mean_ms<=500ms", 10);
+    assert!(spaced(&said).contains("closed loop did not send"), "{said}");
+}
+
 /// If this fails, `why` calls a live replica down, although only the node that should have relayed the write to it was.
 #[test]
 fn why_names_a_dead_relay() {
@@ -371,4 +385,40 @@ fn increments(keys: u32) -> Workbench {
         workload = {{ kind = 'increments', keys = {keys}, by = 'register' }}
         network = [{{ links = 'all', latency = {{ exponential = '5ms' }} }}]"
     ))
+}
+
+/// If this fails, a write counts as visible for good, although its only replica has lost it and reads miss it.
+#[test]
+fn a_write_that_its_replica_loses_is_not_called_visible() {
+    let bench = Workbench::with_plan(
+        "duration = '2s'
+        warmup = '0s'
+        events = 'all'
+        repair = []
+        cluster.nodes = 1
+        storage.kind = 'lsm'
+        replication = { n = 1, r = 1, w = 1 }
+        versioning.kind = 'last-write'
+        network = []
+        client = { rate = 200, update = 'blind' }
+        workload = { kind = 'uniform', keys = 10, reads = 0.5 }
+        fault = [{ at = '1s', wipe = 'n1', restart_after = '100ms' }]",
+    );
+    let said = spaced(&bench.says("run plan.toml --goal visible_p99_ms<=100ms", 10));
+    assert!(said.contains("replicas lost writes in a restart"), "{said}");
+    bench.says("run plan.toml --goal visible_p50_ms<=100ms", 0);
+}
+
+/// If this fails, a store seems available although it refuses every write.
+#[test]
+fn requests_that_are_refused_as_invalid_are_reported() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        fault = []
+        limits.value_bytes = 2
+        workload = { kind = 'increments', keys = 2, reads = 0.5, by = 'counter', quiet = '200ms' }",
+    );
+    let said = spaced(&bench.says("run plan.toml", 0));
+    assert!(said.contains("the store refused as invalid"), "{said}");
+    bench.says("run plan.toml --goal availability>=0.9", 10);
 }

@@ -35,6 +35,11 @@ pub enum Incident {
         /// The number of all initial writes.
         of: u64,
     },
+    /// The store refused requests of the load as invalid. Availability and throughput leave them out.
+    InvalidRequests {
+        /// The number of such requests.
+        requests: u64,
+    },
     /// The store stopped serving for good, although no fault was left.
     NoRecovery {
         /// The kind of operation that stopped succeeding: `read`, `write` or `operation`.
@@ -181,6 +186,7 @@ impl Incident {
             // These incidents need not void a claim. If they left it untested, its count of chances shows that.
             Self::NoAnswers
             | Self::UnwrittenKeys { .. }
+            | Self::InvalidRequests { .. }
             | Self::NoRecovery { .. }
             | Self::SilentNode { .. }
             | Self::IdleFault { .. }
@@ -270,6 +276,14 @@ impl Incident {
                     count(*of)
                 ),
                 "raise `warmup`, or use fewer keys",
+            ),
+            Self::InvalidRequests { requests } => (
+                ReasonKind::FailedOperations,
+                format!(
+                    "availability and throughput leave out {} that the store refused as invalid",
+                    counted(*requests, "requests")
+                ),
+                "keep the sizes of keys and values within the store's `limits`",
             ),
             Self::NoRecovery { operation, at_s } => (
                 ReasonKind::FailedOperations,

@@ -157,6 +157,8 @@ pub enum ObservationKind {
     UnsentRequest,
     /// How an operation that was still open at the end of the run would have ended.
     OpenOperation,
+    /// How a request that the store refused as invalid would have ended otherwise.
+    InvalidRequest,
     /// For how long a log was without a leader.
     Failover,
     /// For how long a node wrongly believed another to be down.

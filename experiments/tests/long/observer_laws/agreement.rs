@@ -121,7 +121,7 @@ fn check_load(drawn: &DrawnPlan, run: &SimulatedRun, findings: &mut Findings) {
     let has_one_request_per_arrival =
         ["uniform", "zipf", "clustered", "increments"].contains(&&*drawn.plan.workload.kind);
     // If the read before a write fails, the write is never sent.
-    let is_complete = run.value("availability") == Some(1.0);
+    let is_complete = run.operations().all(|operation| operation.is_served());
     let planned_arrivals = client.rate * (run.figures.whole.until_s - run.figures.whole.from_s);
     if has_one_request_per_arrival
         && planned_arrivals >= 200.0

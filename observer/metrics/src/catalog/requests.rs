@@ -122,6 +122,7 @@ pub(super) const UNKNOWN_OUTCOMES: &[ObservationKind] = &[
     ObservationKind::Request,
     ObservationKind::UnsentRequest,
     ObservationKind::OpenOperation,
+    ObservationKind::InvalidRequest,
 ];
 /// What the figures about the success of requests are computed from, and which missing observations could change them.
 pub(crate) const OUTCOMES: &Basis = &Basis {
@@ -182,10 +183,10 @@ const DELETE_TIMES: &Basis = &Basis {
 const FAILED_READ_TIMES: &Basis = &Basis {
     evidence: Chance::ReadRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::OpenOperation],
+    missing: UNKNOWN_OUTCOMES,
 };
 const FAILED_WRITE_TIMES: &Basis = &Basis {
     evidence: Chance::WriteRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::OpenOperation],
+    missing: UNKNOWN_OUTCOMES,
 };

@@ -63,6 +63,7 @@ pub(crate) struct RunCoverage {
     /// The number of operations that failed only because the run ended while they were open.
     cut_off_operations: u64,
     stale_closing_reads: u64,
+    invalid_requests: u64,
 }
 
 /// When a client's operations last succeeded, and whether they have failed since. The time of an operation is its intended start.
@@ -132,6 +133,7 @@ impl Metric for RunCoverage {
         coverage.missing.extend(self.unchecked_keys(run));
         coverage.missing.extend(self.open_outages(run));
         coverage.missing.extend(self.stale_closing_reads());
+        coverage.missing.extend(self.invalid_outcomes());
         let parts = RunParts {
             phases: run.course,
             windows: &self.windows,
@@ -206,6 +208,8 @@ impl RunCoverage {
         }
         if let Some((request, _)) = seen.request() {
             self.load.add(request);
+            self.invalid_requests +=
+                u64::from(request.status_code() == OperationStatus::InvalidArgument);
             self.load_of_sites.add(request);
             let parts = RunParts {
                 phases: seen.phases,
@@ -341,6 +345,7 @@ impl RunCoverage {
                 of: self.initial_writes,
             });
         }
+        incidents.extend(self.invalid_requests());
         incidents.extend(self.counter.no_recovery());
         if self.cut_off_operations > 0 && self.cut_off_operations == self.failures {
             incidents.push(Incident::OpenOperations {
@@ -377,6 +382,19 @@ impl RunCoverage {
             all.push(missing.with_value(MissingValue::AtLeast(length)));
         }
         all
+    }
+
+    fn invalid_requests(&self) -> Option<Incident> {
+        let requests = self.invalid_requests;
+        (requests > 0).then_some(Incident::InvalidRequests { requests })
+    }
+
+    fn invalid_outcomes(&self) -> Option<MissingObservations> {
+        let reason = self.invalid_requests()?.obstacle();
+        let kind = ObservationKind::InvalidRequest;
+        let missing =
+            MissingObservations::new(kind, self.invalid_requests, reason.cause, reason.remedy);
+        Some(missing.because(reason.reason))
     }
 
     fn stale_closing_reads(&self) -> Option<MissingObservations> {

@@ -1,5 +1,6 @@
 //! The missing observations that the figures of a run reveal by themselves. The metrics have noted those that only events show.
 
+use tidemark_metrics::cause::Cause;
 use tidemark_metrics::measured::{FaultFigures, Figures};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_stats::rate::DistributionSummary;
@@ -17,10 +18,11 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     all.extend(incomplete_change(figures));
     all.extend(load_without_writes(figures));
     all.extend(fault_within_warmup(figures));
+    all.extend(arrivals_in_vain(figures));
     if contradicts_arrivals(figures) {
         all.push(MissingObservations::uncounted(
             ObservationKind::Arrival,
-            "the figure assumes that a replica returns a write once it has arrived, but far too many reads were stale for that",
+            "the figure assumes that a replica returns a write once it has arrived, and far too many reads were stale for that",
             "set the goal on `stale` or `fresh after`",
         ));
     }
@@ -272,6 +274,22 @@ fn fault_within_warmup(figures: &Figures) -> Option<MissingObservations> {
     let remedy = "begin the fault after the plan's `warmup`";
     let missing = MissingObservations::uncounted(ObservationKind::Request, cause, remedy);
     Some(missing.in_phases(Vec::new()))
+}
+
+/// Counts the stale reads that the arrival times cannot show, because the replica had received the write and did not keep it.
+fn arrivals_in_vain(figures: &Figures) -> Option<MissingObservations> {
+    let rows = figures.causes.known()?.rows.iter();
+    let not_kept =
+        rows.filter(|row| matches!(row.cause, Cause::RestartedWithout | Cause::SkewedClock));
+    let reads: u64 = not_kept.map(|row| row.reads).sum();
+    (reads > 0).then(|| {
+        MissingObservations::new(
+            ObservationKind::Arrival,
+            reads,
+            "the figure counts a write as visible once it has arrived, and replicas lost writes in a restart or to a skewed clock",
+            "set the goal on `stale` or `fresh after`",
+        )
+    })
 }
 
 /// True if far more reads were stale than the arrivals of writes at replicas predict, which means that replicas did not return what

@@ -189,6 +189,10 @@ impl<'a> MissingEvidence<'a> {
                 best_case(&self.figure, self.measured.count, count, added, self.runs)
                     .is_some_and(|best| goal.judge(&best) == Verdict::Fails)
             }
+            // An operation that has been open for long may still be refused, and then never counts towards a latency.
+            (None, Some(limit)) if self.figure.subject() == Subject::Latency => {
+                self.lowest_mean(&hopeful) > limit
+            }
             (None, Some(limit)) => {
                 let unfinished = self.missing.iter().filter(|missing| missing.is_unfinished);
                 self.lowest_mean(&Vec::from_iter(unfinished)) > limit
