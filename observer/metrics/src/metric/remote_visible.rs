@@ -13,9 +13,10 @@ use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::tally::{BlockCounts, whole_share};
 use crate::unfinished::unfinished;
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome, StoreEvent};
-use tidemark_core::id::OperationId;
+use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::topology::Locations;
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::rate::DistributionSummary;
@@ -46,6 +47,8 @@ pub(crate) struct RemoteVisibility {
     /// The total number of entries in `awaited`.
     awaited_count: usize,
     left_out: u64,
+    /// The nodes that may have stored more than they reported before a gap in their events, and have reported nothing since.
+    with_gap: BTreeSet<NodeId>,
 }
 
 /// An acknowledged write that a remote site still lacks.
@@ -91,7 +94,17 @@ impl RemoteVisibility {
             let replicas = key.replicas.iter();
             let mut replicas_in_site =
                 replicas.filter(|node| self.sites.index_of(**node) == Some(site));
-            if replicas_in_site.any(|node| shows(seen.judge, seen.holdings.held(*node), write.id)) {
+            let has_write = |node: &NodeId| {
+                let held = seen.holdings.held(*node);
+                // During a gap, a write that precedes this one may have replaced a concurrent one.
+                if self.with_gap.contains(node) {
+                    held.iter()
+                        .any(|version| seen.judge.brings(*version, write.id))
+                } else {
+                    shows(seen.judge, held, write.id)
+                }
+            };
+            if replicas_in_site.any(has_write) {
                 self.times.add(0);
             } else if self.awaited_count < MAX_TRACKED {
                 self.awaited_count += 1;
@@ -148,7 +161,10 @@ impl Metric for RemoteVisibility {
             return;
         }
         if let Event::Stored(stored) = seen.event {
+            self.with_gap.remove(&stored.node);
             self.stored(stored, seen);
+        } else if let Event::Gap(gap) = seen.event {
+            self.with_gap.extend(gap.source.parse().map(Actor::node));
         } else if let Some((write, place)) = seen.load()
             && write.kind != OperationKind::Get
             && write.outcome == Outcome::Ok
