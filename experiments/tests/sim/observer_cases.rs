@@ -64,6 +64,20 @@ fn slow_writes_hide_no_stall_of_a_closed_loop() {
     assert!(said.contains("closed loop did not send"), "{said}");
 }
 
+/// If this fails, a closed loop meets a goal on fast reads, because the stalls fit within its usual waits for writes.
+#[test]
+fn a_stall_within_slow_writes_shows_in_the_number_of_requests() {
+    let bench = Workbench::with_plan(
+        "duration = '10s'
+        client = { count = 3, arrivals = 'closed', think = '200us', update = 'blind' }
+        workload.reads = 0.95
+        network = [{ links = 'clients', methods = ['Put'], latency = { uniform = { from = '50ms', to = '200ms' } } }]
+        fault = [{ at = '3s', every = '1s', for = '60ms', pause = 'all' }]",
+    );
+    let said = bench.says("run plan.toml --goal latency_get_ok_p99_ms<=35ms", 10);
+    assert!(spaced(&said).contains("closed loop did not send"), "{said}");
+}
+
 /// If this fails, a closed loop meets a goal on how long failures take, without the requests that it did not send during a stall.
 #[test]
 fn a_closed_loop_hides_no_slow_failures() {

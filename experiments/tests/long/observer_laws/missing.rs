@@ -48,6 +48,12 @@ pub(super) fn check_closed_loop(drawn: &DrawnPlan, _: &SimulatedRun) -> Findings
     }
 
     // The open loop misses each goal by a factor of two. The goal must be about the stalls: between them, the figure is far better.
+    // A latency above every wait of the closed loop comes from no stall, but from a queue that only the open loop builds up.
+    let waits = closed_run
+        .operations()
+        .filter(|operation| operation.purpose.is_measured())
+        .map(|operation| operation.returned - operation.intended);
+    let longest_wait_ms = waits.max().unwrap_or_default().as_secs_f64() * 1e3;
     let mut goals = Vec::new();
     for name in open_run.rows.keys() {
         let Some(figure) = FigureDefinition::named(name).filter(|figure| figure.phase().is_none())
@@ -69,6 +75,7 @@ pub(super) fn check_closed_loop(drawn: &DrawnPlan, _: &SimulatedRun) -> Findings
         match figure.subject() {
             Subject::Latency
                 if value > 4.0 * calm.max(tail.unwrap_or(0.0))
+                    && longest_wait_ms >= value
                     && is_clear_miss(&open_run, &figure, value / 2.0) =>
             {
                 goals.push(at_most(name, value / 2.0))

@@ -8,6 +8,8 @@
 //! It also counts if it is only longer than nearly all of those, and either ends in a failure, or is one of many such waits during a fault.
 //! A single slow answer is no stall, if no fault is in force and the other clients go on as usual.
 //!
+//! A short stall can hide within waits of the usual length. It still shows if clients begin far fewer requests while the fault is in force.
+//!
 //! The missing requests are estimated from the clients' *usual pace*: their pace outside of faults or, if there is no such time, under the
 //! fewest faults. A stall of less than 100 ms that ends in an answer counts only for latency, because it is assumed to cause no timeout.
 //!
@@ -34,6 +36,8 @@ pub(super) struct BlockedClients {
     /// The time that clients have waited, in groups of similar waits. Only at the end of the run is it known which groups were long enough
     /// to count as stalls.
     groups: BTreeMap<WaitGroup, WaitingTime>,
+    /// What clients did in each part of the run in which a fault was in force.
+    during_faults: BTreeMap<Scope, Activity>,
     waits: u64,
     /// The total number of operations that clients have waited for, over all of `groups`. One wait can span several operations.
     operations: u64,
@@ -88,6 +92,14 @@ struct WaitingTime {
     /// period counts.
     total: Duration,
     shortest_wait: Duration,
+    longest_wait: Duration,
+}
+
+/// What all clients together did in a part of the run.
+#[derive(Clone, Default)]
+struct Activity {
+    begun_waits: u64,
+    waiting_time: Duration,
     longest_wait: Duration,
 }
 
@@ -162,6 +174,7 @@ impl BlockedClients {
         let held_up = ended.scopes_held_up_by_faults(&usual_waits);
 
         let mut all = Vec::new();
+        let mut counted = BTreeMap::<&Scope, u64>::new();
         for (group, time) in &ended.groups {
             let usual = usual_waits.of(group);
             let wait_ms = time.longest_wait.as_secs_f64() * 1e3;
@@ -191,6 +204,20 @@ impl BlockedClients {
             let missing =
                 MissingObservations::new(ObservationKind::UnsentRequest, unsent, CAUSE, REMEDY);
             all.push(group.scope.limit(missing.with_value(value), parts, run));
+            *counted.entry(&group.scope).or_default() += unsent;
+        }
+
+        for (scope, activity) in &ended.during_faults {
+            let expected = activity.waiting_time.as_secs_f64() * operations_per_s;
+            let begun = activity.begun_waits as f64 * operations_per_wait;
+            let lacking = (expected - begun).round() as u64;
+            let unsent = lacking.saturating_sub(counted.get(scope).copied().unwrap_or(0));
+            if expected >= FEWEST_EXPECTED && begun < expected / 2.0 && unsent > 0 {
+                let missing =
+                    MissingObservations::new(ObservationKind::UnsentRequest, unsent, CAUSE, REMEDY);
+                let value = MissingValue::AtMost(activity.longest_wait);
+                all.push(scope.limit(missing.with_value(value), parts, run));
+            }
         }
         all
     }
@@ -225,6 +252,13 @@ impl BlockedClients {
             let until = parts
                 .next_boundary(from)
                 .map_or(wait.until, |boundary| boundary.min(wait.until));
+            let mut faults = parts.phases.spans().iter();
+            if faults.any(|fault| (fault.from..fault.until).contains(&from)) {
+                let activity = self.during_faults.entry(scope.clone()).or_default();
+                activity.begun_waits += u64::from(from == wait.from);
+                activity.waiting_time += until - from;
+                activity.longest_wait = activity.longest_wait.max(length);
+            }
             let group = WaitGroup {
                 scope,
                 has_write: wait.has_write,
@@ -325,6 +359,8 @@ const STALL_FACTOR: f64 = 3.0;
 const MANY_LONG_WAITS: f64 = 0.1;
 /// The minimum number of waits from which the clients' usual pace is estimated.
 const FEWEST_WAITS: u64 = 30;
+/// If fewer operations than this are expected during a fault, chance alone can halve their number.
+const FEWEST_EXPECTED: f64 = 10.0;
 /// Waits are grouped by length, and one group spans this many buckets of the timeline's histograms. That gives four groups for each
 /// doubling of the length.
 const BUCKETS_PER_MAGNITUDE: u16 = 16;
