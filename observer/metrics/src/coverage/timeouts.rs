@@ -119,6 +119,13 @@ impl Timeouts {
                     wait,
                 );
                 all.push(writes.in_phases(phases_with_write.clone()));
+                // The history does not say whether the write would have been a delete.
+                let deletes = entry(
+                    ObservationKind::DeleteLatency,
+                    "the figure leaves out any deletes whose first reads",
+                    MissingValue::Unknown,
+                );
+                all.push(deletes.in_phases(phases_with_write.clone()));
             }
             if group.is_cut_off {
                 let open = entry(

@@ -56,20 +56,40 @@ impl KeyWrites {
     /// For a store with siblings: a write is lost if it is neither held, nor superseded by a held version, nor deleted.
     fn lost_siblings(&self, held: &AnswerVersions<'_>) -> Losses {
         // No answer says which tombstones its read met, but a write with that read's context supersedes them. So a delete is not lost if a
-        // held write has its context from a read that may have met the delete.
+        // held write, or one that it has replaced, has its context from a read that may have met the delete.
         let may_be_superseded = |delete: &Write| {
-            let mut held_writes = held.versions.iter().filter_map(|index| self.get(*index));
-            held_writes.any(|write| {
-                write
-                    .read_at
-                    .is_some_and(|read| delete.begun <= read.time())
+            let follows_delete = |index: u32| {
+                let read_at = self.get(index).and_then(|write| write.read_at);
+                read_at.is_some_and(|read| delete.begun <= read.time())
+            };
+            let covered = self.covered_by_answer(held);
+            let remembered = self.past.base..self.next_index();
+            let mut writes = held
+                .versions
+                .iter()
+                .copied()
+                .chain(remembered.filter(|index| covered.contains(*index)));
+            writes.any(follows_delete)
+        };
+
+        // A delete that replaced only tombstones changes nothing. Once those are collected, no node could even show that it lacks the delete.
+        let has_removed_value = |delete: &Write| {
+            let mut replaced = held
+                .versions
+                .iter()
+                .filter(|index| delete.ancestors.contains(**index));
+            replaced.any(|index| {
+                self.get(*index)
+                    .is_none_or(|write| write.kind != OperationKind::Delete)
             })
         };
 
         let uncovered = self.uncovered(held);
         let mut remembered = Vec::new();
         for write in self.missed(&uncovered, held.versions) {
-            if write.kind == OperationKind::Delete && may_be_superseded(write) {
+            if write.kind == OperationKind::Delete
+                && (may_be_superseded(write) || !has_removed_value(write))
+            {
                 continue;
             }
             let overwritten = held

@@ -132,7 +132,7 @@ impl KeyWrites {
     }
 
     /// The writes that an operation's answer accounts for: the versions that it returned, and all writes that those may have superseded.
-    fn covered_by_answer(&self, answer: &AnswerVersions<'_>) -> Ranges {
+    pub(super) fn covered_by_answer(&self, answer: &AnswerVersions<'_>) -> Ranges {
         let mut covered = self.possibly_covered(answer.versions);
         if answer.has_forgotten {
             covered.extend(&Ranges::below(self.past.base));
