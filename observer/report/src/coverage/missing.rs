@@ -143,8 +143,21 @@ fn unscored_keys(figures: &Figures) -> Vec<MissingObservations> {
     let Some(atomicity) = figures.atomicity.known() else {
         return Vec::new();
     };
+    // A stale read breaks linearizability, unless the proof needs the order of two operations that touch.
+    let seems_linearizable =
+        atomicity.linearizable == atomicity.keys && atomicity.with_siblings == 0;
+    let unexplained_stale_reads = if seems_linearizable {
+        figures.whole.stale.count
+    } else {
+        0
+    };
     let mut all = Vec::new();
     for (keys, cause, remedy) in [
+        (
+            unexplained_stale_reads,
+            "reads were stale, but the figure takes two operations for concurrent if one begins at the instant at which the other ends",
+            "set the goal on `stale`, or give the clients' links a latency",
+        ),
         (
             atomicity.with_siblings,
             "the figure leaves out the keys of which a read returned siblings",
