@@ -2,6 +2,7 @@
 //!
 //! It is rebuilt from the events of a run, never from the store's own clocks, so that it can check those clocks.
 
+use super::message_faults::reaches_coordinator_across_restart;
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use serde::Deserialize;
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 use tidemark_core::event::{Event, Invocation, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
+use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 
 /// For each write of a run, the earlier writes that its writer had read, and that it may therefore supersede.
@@ -45,7 +47,7 @@ struct WriteRecord {
     /// When the write's answer came or, if that is later, when a node last stored one of its retries.
     /// `Duration::MAX` if its outcome is unknown.
     ended: Duration,
-    /// True if the client sent the write more than once.
+    /// True if the client sent the write more than once, or if it is a delete that its coordinator carried out again after a restart.
     is_repeated: bool,
 }
 
@@ -120,12 +122,16 @@ impl Ancestry {
                     }
                 }
                 Event::Stored(stored) => {
-                    // An earlier attempt of a retried write can still be stored after the client has its answer.
-                    if let Some(index) = ancestry.index_of.get(&stored.operation)
-                        && ancestry.writes[*index].is_repeated
-                    {
-                        let ended = &mut ancestry.writes[*index].ended;
-                        *ended = stored.at.max(*ended);
+                    let Some(index) = ancestry.index_of.get(&stored.operation) else {
+                        continue;
+                    };
+                    let write = &mut ancestry.writes[*index];
+                    write.is_repeated |= stored.method == Method::Delete
+                        && stored.at > write.ended
+                        && reaches_coordinator_across_restart(events, stored.operation);
+                    // Another copy of a repeated write can still be stored after the client has its answer.
+                    if write.is_repeated {
+                        write.ended = stored.at.max(write.ended);
                     }
                 }
                 _ => {}
@@ -291,7 +297,7 @@ impl Ancestry {
 }
 
 impl WriteRecord {
-    /// True if the client sent the write more than once, and its context is not known to cover any write.
+    /// True if the write is repeated, and its context is not known to cover any write.
     fn is_repeated_without_context(&self) -> bool {
         self.is_repeated && self.past.surely.is_empty()
     }

@@ -2,6 +2,7 @@
 //!
 //! The end of a run would not show most gaps, because a later write covers the lost one again.
 
+use crate::check::features::has_option;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind};
@@ -74,15 +75,25 @@ impl<'a> GapFinder<'a> {
             first_versions: BTreeMap::new(),
             setbacks: Vec::new(),
         };
-        let stored = history.changes.iter().map(|change| &change.versions);
+        // If each replica stamps a write itself, a copy that comes after the acknowledgement does not show which writes had beaten it.
+        let stamps_at_replicas = has_option(&plan.versioning, "stamp", "replica");
+        let stored = history
+            .changes
+            .iter()
+            .map(|change| (Some(change.at), &change.versions));
         // Another copy of a repeated write may have got an earlier timestamp than the one that was sent first, and have lost by it.
         let sent = history
             .sent
             .iter()
             .filter(|(write, _)| stores_every_put || !repeated.contains(write));
-        for versions in stored.chain(sent.map(|(_, versions)| versions)) {
+        for (stored_at, versions) in stored.chain(sent.map(|(_, versions)| (None, versions))) {
             for write in operations(versions) {
-                finder.first_versions.entry(write).or_insert(versions);
+                let acknowledged = finder.acknowledged.get(&write);
+                let is_late = acknowledged
+                    .is_some_and(|write| stored_at.is_none_or(|at| at > write.returned));
+                if !(stamps_at_replicas && is_late) {
+                    finder.first_versions.entry(write).or_insert(versions);
+                }
             }
         }
         let mut copies = BTreeMap::new();
