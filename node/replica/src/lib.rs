@@ -48,5 +48,6 @@ pub mod selection;
 pub mod session;
 pub mod sites;
 pub mod storage;
+mod timer;
 pub mod versioning;
 pub mod view;

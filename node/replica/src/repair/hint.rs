@@ -10,7 +10,7 @@
 //! 4. The sender forgets the hint, unless a later write has changed it in the meantime. Without a reply, it sends the hint again, until the
 //!    hint is older than `max_age`.
 //!
-//! Delivery is limited to `rate` hints a second, and yields to queued client requests. Membership changes add two cases. If a node no
+//! Delivery may wait for rounds (`hint/rounds.rs`). It is limited to `rate` hints a second, and yields to queued client requests. Membership changes add two cases. If a node no
 //! longer holds a key, its hint is readdressed to the nodes that do. A sender that leaves the cluster cannot wait: if a replica is down or
 //! does not answer, another member takes the hint over.
 //!
@@ -18,6 +18,8 @@
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Departs from it: hints for the same key are joined, so that a returning
 //! node receives each key only once.
+
+mod rounds;
 
 use super::{Build, Notification, Repair};
 use crate::admission::BackgroundThrottle;
@@ -29,6 +31,7 @@ use crate::local_store::hints::{Hint, HintLimits, OverflowPolicy};
 use crate::versioning::{bytes_of, digest};
 use crate::view::PeerStatus;
 use bytes::Bytes;
+use rounds::DeliveryRounds;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -78,6 +81,11 @@ struct HintOptions {
     /// How long to wait for an acknowledgement before resending a hint; grows with each retry. Too short: hints are sent twice; too long:
     /// lost hints are resent late.
     retry: Period,
+    /// How often a node looks for hints to deliver; absent or `"0s"`: all the time. It starts with a replica's hints once some of them
+    /// have waited since an earlier look at which that replica was up. Too long: a replica that is back stays stale for longer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    period: Option<Span>,
 }
 
 impl Default for HintOptions {
@@ -91,6 +99,7 @@ impl Default for HintOptions {
             rate: 1_000,
             batch: 100,
             retry: Period(Duration::from_secs(1)),
+            period: None,
         }
     }
 }
@@ -113,6 +122,8 @@ struct HintedHandoff {
     next_timeout: Option<Duration>,
     /// Postpones batches while client requests are queued.
     throttle: BackgroundThrottle,
+    /// `None` if every hint is delivered as soon as possible.
+    rounds: Option<DeliveryRounds>,
 }
 
 /// Identifies a hint. A node keeps at most one hint per replica and key.
@@ -159,6 +170,9 @@ impl Repair for HintedHandoff {
         let now = context.now.elapsed;
         self.expire_old_hints(context);
         self.end_overdue_deliveries(now);
+        if let Some(rounds) = &mut self.rounds {
+            rounds.run_if_due(context, |replica| must_wait_for(context, replica));
+        }
         if self.next_batch_at <= now
             && let Some(replica) = self.next_ready_replica(context)
         {
@@ -244,6 +258,9 @@ impl HintedHandoff {
         for (replica, last_key) in last_overdue_keys {
             *self.timeouts_in_a_row.entry(replica).or_default() += 1;
             self.resume_after.insert(replica, last_key);
+            if let Some(rounds) = &mut self.rounds {
+                rounds.on_timeout(replica);
+            }
         }
     }
 
@@ -297,15 +314,9 @@ impl HintedHandoff {
             |(key, _): &(&Bytes, &Hint)| cursor.as_ref().is_some_and(|cursor| *key <= cursor);
         let after_cursor = hints.of(replica).skip_while(is_up_to_cursor);
         let up_to_cursor = hints.of(replica).take_while(is_up_to_cursor);
-        let is_in_flight = |key: &Bytes| {
-            self.in_flight.contains_key(&HintId {
-                replica,
-                key: key.clone(),
-            })
-        };
         let batch: Vec<_> = after_cursor
             .chain(up_to_cursor)
-            .filter(|(key, _)| !is_in_flight(key))
+            .filter(|(key, hint)| self.may_send(context, replica, key, hint))
             .take(free_slots)
             .map(|(key, hint)| (key.clone(), hint.clone()))
             .collect();
@@ -322,18 +333,18 @@ impl HintedHandoff {
 
     /// The next replica whose hints can be sent, in round-robin order.
     fn next_ready_replica(&self, context: &Context<'_>) -> Option<NodeId> {
-        let members = context.view.nodes();
-        // Only members and gateways learn which nodes are up. Any other node cannot know when a replica is back, so it just tries.
-        // A node that is leaving does not wait either: another member can take its hints over.
-        let tracks_peers =
-            members.contains(&context.id) || context.view.gateways().contains(&context.id);
-        let may_wait = tracks_peers && !context.is_departing();
-        let is_ready = |(replica, hint_count): &(NodeId, usize)| {
-            let in_flight = self.count_in_flight(*replica);
-            let must_wait = may_wait && members.contains(replica) && !context.view.is_up(*replica);
-            !must_wait && in_flight < *hint_count && in_flight < self.options.batch as usize
-        };
         let hints = &context.local_store.hints;
+        let is_ready = |&(replica, hint_count): &(NodeId, usize)| {
+            let in_flight = self.count_in_flight(replica);
+            let has_released_hint = |rounds: &DeliveryRounds| {
+                let mut waiting = hints.of(replica);
+                rounds.is_delivering_to(replica)
+                    && waiting.any(|(key, hint)| self.may_send(context, replica, key, hint))
+            };
+            !must_wait_for(context, replica)
+                && in_flight < hint_count.min(self.options.batch as usize)
+                && self.binding_rounds(context).is_none_or(has_released_hint)
+        };
         let ready_replicas = || {
             hints
                 .replicas()
@@ -342,6 +353,19 @@ impl HintedHandoff {
         };
         let after_last_served = ready_replicas().find(|replica| Some(*replica) > self.last_served);
         after_last_served.or_else(|| ready_replicas().next())
+    }
+
+    /// True if a hint is not in flight, and waits for no round.
+    fn may_send(&self, context: &Context<'_>, replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
+        let key = key.clone();
+        let rounds = self.binding_rounds(context);
+        !self.in_flight.contains_key(&HintId { replica, key })
+            && rounds.is_none_or(|rounds| rounds.has_released(replica, hint, context.now.elapsed))
+    }
+
+    /// The rounds that hints must wait for. A node that leaves the cluster waits for none.
+    fn binding_rounds(&self, context: &Context<'_>) -> Option<&DeliveryRounds> {
+        self.rounds.as_ref().filter(|_| !context.is_departing())
     }
 
     /// How many hints for a replica await their acknowledgement.
@@ -356,7 +380,7 @@ impl HintedHandoff {
             .count()
     }
 
-    /// Sets the next timeout to the earliest of three times: a hint expires, a batch can be sent, or a delivery is overdue.
+    /// Sets the next timeout to the earliest of four times: a hint expires, a round is due, a batch can be sent, or a delivery is overdue.
     fn schedule_timeout(&mut self, context: &Context<'_>) {
         let oldest_hint = context.local_store.hints.oldest();
         let expiry = oldest_hint.map(|(created_at, ..)| created_at + self.options.max_age.0);
@@ -368,8 +392,28 @@ impl HintedHandoff {
             .map(|delivery| delivery.deadline)
             .min();
         let deadline = planted!("hint-timer-lost", None, deadline);
-        self.next_timeout = [expiry, next_batch, deadline].into_iter().flatten().min();
+        let round = self
+            .rounds
+            .as_mut()
+            .and_then(|rounds| rounds.schedule(context));
+        self.next_timeout = [expiry, round, next_batch, deadline]
+            .into_iter()
+            .flatten()
+            .min();
     }
+}
+
+/// True if this node keeps the hints for `replica` until it believes that replica up again.
+fn must_wait_for(context: &Context<'_>, replica: NodeId) -> bool {
+    let members = context.view.nodes();
+    // Only members and gateways learn which nodes are up. Any other node cannot know when a replica is back, so it just tries.
+    // A node that is leaving does not wait either: another member can take its hints over.
+    let tracks_peers =
+        members.contains(&context.id) || context.view.gateways().contains(&context.id);
+    tracks_peers
+        && !context.is_departing()
+        && members.contains(&replica)
+        && !context.view.is_up(replica)
 }
 
 /// The node that a hint for `replica` is sent to. This is the replica itself, unless this node is leaving the cluster. A leaving
@@ -429,7 +473,7 @@ fn forget(context: &mut Context<'_>, replica: NodeId, key: &Bytes, reason: Maint
     }
 }
 
-fn build(options: &Options, _: NodeIdentity) -> Result<Box<dyn Repair>, OptionError> {
+fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, OptionError> {
     let options: HintOptions = parse(options)?;
     for (name, number) in [("rate", options.rate), ("batch", options.batch)] {
         if number == 0 {
@@ -438,6 +482,10 @@ fn build(options: &Options, _: NodeIdentity) -> Result<Box<dyn Repair>, OptionEr
         }
     }
     Ok(Box::new(HintedHandoff {
+        rounds: options
+            .period
+            .filter(|period| !period.0.is_zero())
+            .map(|period| DeliveryRounds::new(period.0, identity)),
         options,
         in_flight: BTreeMap::new(),
         timeouts_in_a_row: BTreeMap::new(),
