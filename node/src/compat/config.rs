@@ -207,6 +207,8 @@ released_struct! {
         coordinator: CoordinatorPolicy,
     }
     drops {
+        speculation_update: None,
+        read_timeout: None,
         missed_write: Default::default(),
         skip_down: false,
         speculate: false,

@@ -4,6 +4,7 @@
 //!
 //! Reference: Bailis et al., Probabilistically bounded staleness for practical partial quorums, VLDB 2012, §4.2 and §6.
 
+use tidemark_core::span::Span;
 use tidemark_network::RuleSpec;
 use tidemark_network::selector::LinkSelector;
 use tidemark_plan_language::client::{ClientOptions, ContextPolicy};
@@ -229,9 +230,10 @@ fn coordinators(plan: &Plan, model: &Model) -> Option<String> {
 /// Says which share of the predicted reads or writes would time out, unless it is negligible.
 fn timeout(plan: &Plan, prediction: &Prediction) -> Option<String> {
     let timeout = plan.client.timeout;
-    let shortest = plan
+    let of_nodes = plan
         .quorums()
-        .map_or(timeout, |quorums| quorums.timeout.min(timeout));
+        .map(|quorums| quorums.timeout.min(Span(quorums.timeout_of_gets())));
+    let shortest = of_nodes.map_or(timeout, |of_nodes| of_nodes.min(timeout));
     let [reads_in_time, writes_in_time] = [&prediction.reads, &prediction.writes]
         .map(|times| times.up_to(shortest.as_f64() / 1e6) as f64 / times.count() as f64);
     let late = 1.0 - reads_in_time.min(writes_in_time);

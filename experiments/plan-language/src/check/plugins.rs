@@ -10,6 +10,7 @@ use tidemark_metrics::judge::ConflictModel;
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::declaration::ReplicaPlacement;
 use tidemark_replica::replication::quorum::ReadSet;
+use tidemark_replica::selection::FIXED;
 use tidemark_store_interface::system::OWN;
 
 impl Plan {
@@ -90,6 +91,9 @@ fn check_data_type(plan: &Plan) -> Option<PlanError> {
 /// wrongly suggest that the strategy does not help.
 fn check_selection(plan: &Plan) -> Option<PlanError> {
     let kind = &plan.selection.as_ref()?.kind;
+    if kind == FIXED {
+        return None;
+    }
     let (reason, help) = if plan.system.kind != OWN {
         (
             format!("{} chooses replicas itself", plan.system.kind),

@@ -1,5 +1,7 @@
 //! The interface of replica selection: which replicas a read asks first. It matters only if reads do not ask all replicas.
 
+mod dynamic_snitch;
+mod fixed;
 mod random;
 
 use crate::context::Context;
@@ -12,7 +14,8 @@ use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
 
 /// A way of ranking the replicas of a key.
 pub trait Selection: Send + Sync {
-    /// Sorts the nodes that a read may ask, best first. The coordinator is not among them: if it is a replica, it always comes first.
+    /// Sorts the nodes that a read may ask, best first. Without [`Selection::ranks_coordinator`], the coordinator is not among them, and
+    /// always comes first if it is a replica.
     /// `timeout` is how long the read can still wait for answers.
     fn rank(
         &mut self,
@@ -21,6 +24,11 @@ pub trait Selection: Send + Sync {
         nodes: &mut [NodeId],
         timeout: Duration,
     );
+
+    /// True if [`Selection::rank`] also ranks the coordinator, so that a read can pass over its own replica.
+    fn ranks_coordinator(&self) -> bool {
+        false
+    }
 
     /// Called for each message that this node sends.
     fn on_send(&mut self, _now: Duration, _to: NodeId, _message: &Message) {}
@@ -51,7 +59,15 @@ pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Selection>, Option
 pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| ENTRIES.to_vec());
 
 /// Every built-in selection strategy.
-pub const ENTRIES: &[Entry<Build>] = &[random::ENTRY];
+pub const ENTRIES: &[Entry<Build>] = &[random::ENTRY, dynamic_snitch::ENTRY, fixed::ENTRY];
+
+/// The name of the dynamic snitch in plans.
+#[doc(hidden)]
+pub const DYNAMIC_SNITCH: &str = dynamic_snitch::ENTRY.name;
+
+/// The name of the selection that changes nothing.
+#[doc(hidden)]
+pub const FIXED: &str = fixed::ENTRY.name;
 
 /// The number that marks a custom message as belonging to the selection strategy. The replication strategy has number 0, and the
 /// repair strategies are numbered from 2.

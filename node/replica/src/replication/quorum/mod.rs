@@ -23,6 +23,7 @@ mod options;
 mod quorums;
 mod read;
 mod read_before_write;
+mod read_durations;
 mod relay;
 mod request_state;
 mod response_counts;
@@ -50,6 +51,7 @@ use latencies::LatencyWindow;
 pub use options::QuorumOptions;
 pub use quorums::{CoordinatorPolicy, FailedWrite, MissedWrite, Quorums, ReadSet, SpeculateAfter};
 use read::PendingRead;
+use read_durations::ReadDurations;
 use relay::RelaySelector;
 pub use route::{MigrationSide, Route, RoutingFn, Target, Targets};
 use session::SessionPolicy;
@@ -80,6 +82,8 @@ pub struct Coordinator {
     /// True if this node has recorded in a key's clock that it applied an update (a read-modify-write), and that record is not on disk yet.
     has_unsynced_update: bool,
     read_latencies: LatencyWindow,
+    /// Takes the place of `read_latencies` if the option `speculation_update` is set.
+    read_durations: Option<ReadDurations>,
     /// The sequence number of the latest operation id that this node assigned.
     last_sequence: u64,
 }
@@ -124,6 +128,11 @@ impl Coordinator {
                 .quorums
                 .relay_writes
                 .then(|| RelaySelector::new(identity)),
+            read_durations: options
+                .quorums
+                .speculation_update
+                .filter(|period| !period.0.is_zero())
+                .map(|period| ReadDurations::new(speculation_quantile, period.0, identity)),
             options,
             routing,
             selection: None,
@@ -170,7 +179,12 @@ impl Coordinator {
     /// Ends a request that has reached its deadline. The request is already out of the table.
     fn on_deadline(&mut self, context: &mut Context<'_>, request: PendingRequest) {
         match request {
-            PendingRequest::Read(read) => read.on_deadline(context),
+            PendingRequest::Read(mut read) => {
+                if let Some(durations) = &mut self.read_durations {
+                    read.report_duration(context.now.elapsed, durations);
+                }
+                read.on_deadline(context);
+            }
             PendingRequest::Write(write) => self.finish_write(context, write),
             PendingRequest::Search(search) => {
                 context.reply(search.call_id, forward_timeout_reply())

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use tidemark_core::registry::OptionError;
-use tidemark_core::span::Span;
+use tidemark_core::span::{Period, Span};
 use tidemark_core::topology::Locations;
 
 /// How many replicas hold a key, how many must answer, and what is done about those that do not.
@@ -64,6 +64,11 @@ pub struct Quorums {
     /// not help.
     #[serde(default)]
     pub speculate_after: SpeculateAfter,
+    /// If above zero, the percentile in `speculate_after` is that of whole reads, also of failed ones, and is computed this often. Reads lose half
+    /// their weight each minute, and the wait may exceed half the timeout. Too long: a node that has just started speculates late.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub speculation_update: Option<Span>,
     /// What happens to a write that too few replicas acknowledged in time.
     #[serde(default)]
     pub failed_write: FailedWrite,
@@ -73,6 +78,10 @@ pub struct Quorums {
     /// How long a coordinator waits for replicas. Too short: requests fail needlessly; too long: clients wait for dead nodes.
     #[serde(default = "default_timeout")]
     pub timeout: Span,
+    /// Takes the place of `timeout` for gets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub read_timeout: Option<Period>,
     /// Which node coordinates a request.
     #[serde(default)]
     pub coordinator: CoordinatorPolicy,
@@ -218,6 +227,13 @@ impl Quorums {
     pub fn text(&self) -> String {
         let Self { n, r, w, .. } = self;
         format!("N = {n}, R = {r}, W = {w}")
+    }
+
+    /// How long a coordinator waits for the replicas of a get.
+    #[must_use]
+    pub fn timeout_of_gets(&self) -> Duration {
+        self.read_timeout
+            .map_or(self.timeout.0, |timeout| timeout.0)
     }
 
     /// Checks that the quorums can be met. `min_w` is the smallest W allowed.

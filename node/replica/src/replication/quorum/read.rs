@@ -70,8 +70,13 @@ impl Coordinator {
     ) -> Result<(), Refusal> {
         let quorum = self
             .options
-            .read_quorum_for(context, &mut request, needs, level)?;
-        self.start_read(context, request, quorum, AfterRead::Reply);
+            .read_quorum_for(context, &mut request, needs, level);
+        if quorum.is_err()
+            && let Some(durations) = &mut self.read_durations
+        {
+            durations.add(context.now.elapsed, Duration::ZERO);
+        }
+        self.start_read(context, request, quorum?, AfterRead::Reply);
         Ok(())
     }
 
@@ -112,9 +117,15 @@ impl Coordinator {
     }
 
     /// How long a speculative read waits for answers before it asks one more target.
-    fn speculation_delay(&self, context: &Context<'_>, request: &RequestState) -> Duration {
+    fn speculation_delay(&mut self, context: &Context<'_>, request: &RequestState) -> Duration {
         match self.options.quorums.speculate_after {
             SpeculateAfter::Share(_) => {
+                if let Some(durations) = &mut self.read_durations {
+                    let half_timeout = request.cap_wait(context, Duration::MAX);
+                    return durations
+                        .quantile(context.now.elapsed)
+                        .unwrap_or(half_timeout);
+                }
                 // Without any measured response times, only the cap of half the timeout applies.
                 let usual_latency = self.read_latencies.quantile().unwrap_or(Duration::MAX);
                 request.cap_wait(context, usual_latency)
@@ -419,6 +430,12 @@ impl Coordinator {
         request_number: u64,
         progress: ReadProgress,
     ) {
+        if let Some(durations) = &mut self.read_durations
+            && let Some(PendingRequest::Read(read)) = self.pending.get(request_number)
+            && read.request.has_replied()
+        {
+            read.report_duration(context.now.elapsed, durations);
+        }
         if progress.is_finished {
             self.pending.remove(request_number);
         }

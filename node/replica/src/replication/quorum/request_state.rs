@@ -35,6 +35,8 @@ pub(super) struct RequestState {
     pub(super) other_side_replicas: PreferenceList,
     /// True if the request is a read that asks only the coordinator's site.
     pub(super) is_site_local: bool,
+    /// True if a selection strategy has chosen this node's own place among the targets.
+    pub(super) is_coordinator_ranked: bool,
     /// The client's session; `None` if session guarantees are off.
     pub(super) session: Option<Box<Session>>,
     /// The time of a write by its client's clock, if the client sent one.
@@ -78,19 +80,21 @@ impl RequestState {
         }
     }
 
-    /// Sorts the targets into the order that a selection strategy prefers. If this node is a target, it comes first.
+    /// Sorts the targets into the order that a selection strategy prefers. This node comes first, unless the strategy ranks it too.
     pub(super) fn rank_targets(
         &mut self,
         context: &mut Context<'_>,
         selection: &mut dyn Selection,
     ) {
         let nodes = self.targets.iter().map(|target| target.node);
-        let mut peers: PreferenceList = nodes.filter(|node| *node != context.id).collect();
+        self.is_coordinator_ranked = selection.ranks_coordinator();
+        let is_ranked = |node: &NodeId| self.is_coordinator_ranked || *node != context.id;
+        let mut ranked: PreferenceList = nodes.filter(is_ranked).collect();
         let time_left = self.deadline.saturating_sub(context.now.elapsed);
-        selection.rank(context, &self.key, &mut peers, time_left);
-        // This node has no position among its peers, and `None` sorts first.
+        selection.rank(context, &self.key, &mut ranked, time_left);
+        // A node that was not ranked has no position, and `None` sorts first.
         self.targets
-            .sort_by_key(|target| peers.iter().position(|peer| *peer == target.node));
+            .sort_by_key(|target| ranked.iter().position(|node| *node == target.node));
     }
 
     /// Moves the targets that match `is_left_out` to `left_out`, so that the request is not sent to them.

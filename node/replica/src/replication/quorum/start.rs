@@ -17,6 +17,7 @@ use crate::replication::{admission, answer};
 use crate::request::{
     CallId, Refusal, Reply, Request, RequestKind, ReturnSiblings, StatusCode, SupportedOptions,
 };
+use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
@@ -138,7 +139,7 @@ impl Coordinator {
         coordinator: NodeId,
     ) {
         let operation = request.operation;
-        let timeout = request.timeout.unwrap_or(self.options.quorums.timeout.0);
+        let timeout = self.timeout_of(&request);
         let deadline = context.now.elapsed + timeout;
         let call = admission::check(context, &request, self.pending.len())
             .and_then(|()| wire::forward::Call::try_from(request));
@@ -228,7 +229,7 @@ impl Coordinator {
             Some(policy) => Some(Box::new(policy.open(context, &request.options.session)?)),
             None => None,
         };
-        let timeout = request.timeout.unwrap_or(self.options.quorums.timeout.0);
+        let timeout = self.timeout_of(&request);
         let mut state = RequestState {
             operation: request.operation,
             may_repeat: request.may_repeat,
@@ -312,6 +313,15 @@ impl Coordinator {
                 admission::NO_LOG,
             )),
         }
+    }
+
+    /// How long a request may wait: as long as its client allows, or else as long as the options say.
+    fn timeout_of(&self, request: &Request) -> Duration {
+        let quorums = &self.options.quorums;
+        request.timeout.unwrap_or(match request.method() {
+            Method::Get => quorums.timeout_of_gets(),
+            _ => quorums.timeout.0,
+        })
     }
 
     /// Refuses a request whose level, session token or timestamp this cluster would ignore.

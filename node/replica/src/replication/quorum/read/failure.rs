@@ -1,7 +1,7 @@
 //! What a read does when its *targets*, the replicas and fallbacks that it may ask, report errors, go down, or do not respond in time.
 
 use super::pending::PendingRead;
-use super::response::TargetAnswer;
+use super::response::{ReadResponse, TargetAnswer};
 use super::sites::move_target_of_site_to_front;
 use crate::context::Context;
 use crate::replication::quorum::route::Route;
@@ -49,7 +49,18 @@ impl PendingRead {
         self.prefer_target_of_short_site(context);
         let index = self.asked_count;
         self.asked_count += 1;
-        self.send_fetch(context, request_number, index);
+        let target = self.request.targets[index];
+        if target.node != context.id {
+            return self.send_fetch(context, request_number, index);
+        }
+        // The selection has passed over this node's own copy so far.
+        match context.load_with_hints(&self.request.key, self.request.operation) {
+            Ok(versions) => self.answers.push(TargetAnswer {
+                target,
+                response: ReadResponse::Versions(versions),
+            }),
+            Err(refusal) => self.on_target_error(context, request_number, context.id, refusal),
+        }
     }
 
     /// At the level `each-quorum`, reorders the nodes that were not asked yet, so that the next one is in a site that still lacks its

@@ -8,6 +8,7 @@ use crate::replication::quorum::after_read::AfterRead;
 use crate::replication::quorum::levels::SiteShortfall;
 use crate::replication::quorum::options::QuorumOptions;
 use crate::replication::quorum::quorums::{ReadQuorum, ReadSet};
+use crate::replication::quorum::read_durations::ReadDurations;
 use crate::replication::quorum::request_state::RequestState;
 use crate::replication::quorum::response_counts::ResponseCounts;
 use bytes::Bytes;
@@ -37,6 +38,7 @@ pub(in crate::replication::quorum) struct PendingRead {
     /// The targets that responded with an error, for example because their copy is damaged.
     pub(super) refused_by: Vec<NodeId>,
     pub(super) phase: ReadPhase,
+    has_reported_duration: bool,
 }
 
 impl PendingRead {
@@ -77,6 +79,7 @@ impl PendingRead {
             answers: Vec::with_capacity(asked_count),
             refused_by: Vec::new(),
             phase: ReadPhase::Quorum,
+            has_reported_duration: false,
         }
     }
 
@@ -152,6 +155,17 @@ impl PendingRead {
         let initial_targets = &self.request.targets[..self.initially_asked_count];
         let was_asked_at_start = initial_targets.iter().any(|target| target.node == node);
         (was_asked_at_start && !self.has_response_from(node)).then(|| now - self.started_at)
+    }
+
+    /// Adds the time from the read's start until `now` to `durations`, unless an earlier call has done so.
+    pub(in crate::replication::quorum) fn report_duration(
+        &mut self,
+        now: Duration,
+        durations: &mut ReadDurations,
+    ) {
+        if !std::mem::replace(&mut self.has_reported_duration, true) {
+            durations.add(now, now.saturating_sub(self.started_at));
+        }
     }
 
     /// True if the client has no reply yet, and `node` was asked but has not responded.

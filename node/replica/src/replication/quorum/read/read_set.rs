@@ -39,7 +39,9 @@ pub(super) fn choose_first_targets(
         ReadSet::All => request.targets.len(),
         ReadSet::Quorum | ReadSet::Digest | ReadSet::Speculative => {
             // Prefer the local replica: reading it costs no message.
-            if let Some(own_index) = request.index_of(context.id) {
+            if let Some(own_index) = request.index_of(context.id)
+                && !request.is_coordinator_ranked
+            {
                 request.targets[..=own_index].rotate_right(1);
             }
             let needed_for_sites = move_site_majorities_to_front(context, request, quorum);
