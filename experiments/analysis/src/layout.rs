@@ -71,6 +71,7 @@ pub fn layout(plan: &Plan) -> ClusterLayout {
         affects: Some(link_lookup(plan)),
         ideal_move: IdealRing::of(plan)
             .map(|ring| -> IdealMove { Arc::new(move |before, after| ring.moved(before, after)) }),
+        start_wait: plan.sim.start_wait.unwrap_or_default().0,
         only_faults_lose_requests: is_own && only_delays,
         records_faulty_messages: plan.events >= DetailLevel::Faults,
     }

@@ -51,6 +51,15 @@ pub struct SimOptions {
     /// How long a disk sync takes; by default no time. Messages that arrive meanwhile are handled as one batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_latency: Option<Distribution>,
+    /// How long a node takes to start after a crash, a wipe or a power loss; by default no time. It stays down for so long after the fault
+    /// has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub start_time: Option<Span>,
+    /// For how long a node that has started again serves only its peers. Its clients find it down meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub start_wait: Option<Span>,
     /// Whether a message's random delay and loss depend on when it is sent, instead of on its sequence number. Removing an operation then
     /// does not change what happens to other messages. However, a run on real processes makes different random choices.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -109,6 +118,8 @@ impl Default for SimOptions {
             service_per_kilobyte: None,
             speed: BTreeMap::new(),
             sync_latency: None,
+            start_time: None,
+            start_wait: None,
             draw_by_time: false,
             bulk_load: false,
         }

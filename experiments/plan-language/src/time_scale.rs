@@ -19,6 +19,14 @@ impl Plan {
         for span in [&mut self.duration, &mut self.settle, &mut self.warmup] {
             stretch(span);
         }
+        for span in self
+            .sim
+            .start_time
+            .iter_mut()
+            .chain(&mut self.sim.start_wait)
+        {
+            stretch(span);
+        }
         self.client.stretch(scale);
         self.admission.stretch(scale);
         let choices = [

@@ -14,6 +14,14 @@ use tidemark_verdict::Incident;
 impl World {
     /// Begins a fault on a machine, and records what it changed.
     pub(super) fn inject(&mut self, node: usize, effect: FaultEffect) {
+        // A node that is starting has a process, which these faults can strike. The simulator has one only once the start is done.
+        let needs_process = matches!(
+            effect,
+            FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Pause
+        );
+        if needs_process && self.machines[node].starting_until.is_some() {
+            self.restart(node);
+        }
         let machine = &mut self.machines[node];
         let Some(change) = machine.inject(effect, self.now, &self.config) else {
             return;
@@ -35,7 +43,9 @@ impl World {
     /// Ends a fault on a machine, and records what that changed.
     pub(super) fn recover(&mut self, node: usize, effect: FaultEffect) {
         match effect {
-            FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe => self.restart(node),
+            FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe => {
+                self.begin_start(node)
+            }
             FaultEffect::Pause => self.resume(node),
             FaultEffect::Slow(_) => {
                 self.set_slowdown(node, 1.0);
@@ -112,11 +122,35 @@ impl World {
         by_fault.into_iter().filter_map(incident).collect()
     }
 
+    /// Begins the start of a crashed node. Does nothing if the node is up, or is starting already.
+    fn begin_start(&mut self, node: usize) {
+        let Some(Span(start_time)) = self.options.start_time.filter(|time| !time.0.is_zero())
+        else {
+            return self.restart(node);
+        };
+        let machine = &mut self.machines[node];
+        if !machine.is_up() && machine.starting_until.is_none() {
+            let done_at = self.now.saturating_add(start_time);
+            machine.starting_until = Some(done_at);
+            self.queue.push(done_at, SimEvent::StartDone { node });
+        }
+    }
+
+    pub(super) fn on_start_done(&mut self, node: usize) {
+        if self.machines[node].starting_until == Some(self.now) {
+            self.restart(node);
+            self.update_clock_drift(node);
+        }
+    }
+
     /// Restarts a crashed node on whatever its disk has kept. Does nothing if the node is up.
     fn restart(&mut self, node: usize) {
+        self.machines[node].starting_until = None;
         let Some(change) = self.machines[node].restart(&self.config) else {
             return;
         };
+        let wait = self.options.start_wait.unwrap_or_default();
+        self.machines[node].closed_until = self.now.saturating_add(wait.0);
         self.record_machine_change(node, change);
         self.log_written_copies(node);
         // The crash may have lost writes, so the history must say which versions the node still holds.

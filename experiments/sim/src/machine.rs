@@ -33,6 +33,10 @@ pub(super) struct Machine {
     pub(super) first_damage: Option<Duration>,
     /// The node's process; `None` while it is down.
     pub(super) replica: Option<Replica>,
+    /// When the start that is under way will be done; `None` unless the node is starting.
+    pub(super) starting_until: Option<Duration>,
+    /// Until this time, the node serves only its peers, because it has just started.
+    pub(super) closed_until: Duration,
     /// The faults in force on the clock and the disk.
     conditions: MachineConditions,
     /// A copy of `conditions` that the faulty disk reads.
@@ -126,6 +130,8 @@ impl Machine {
             alarm: None,
             paused: None,
             first_damage: None,
+            starting_until: None,
+            closed_until: Duration::ZERO,
             replica: Some(Replica::new(config, id, 1, disk)?),
             conditions: MachineConditions::default(),
             disk_conditions,

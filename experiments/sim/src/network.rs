@@ -75,7 +75,8 @@ impl World {
         request: Request,
         corruption: Option<Corruption>,
     ) {
-        if !self.machines[call.node].is_up() {
+        let machine = &self.machines[call.node];
+        if !machine.is_up() || self.now < machine.closed_until {
             self.fail_as_unavailable(call);
             return;
         }

@@ -240,6 +240,7 @@ impl World {
                 self.recover(node, effect);
                 self.update_clock_drift(node);
             }
+            SimEvent::StartDone { node } => self.on_start_done(node),
             SimEvent::RoleFaultDue(occurrence) => self.on_role_fault_due(occurrence),
 
             SimEvent::Record(event) => self.record(*event),

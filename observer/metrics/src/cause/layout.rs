@@ -20,6 +20,8 @@ pub struct ClusterLayout {
     pub affects: Option<LinkLookup>,
     /// Computes the smallest share of copies that a membership change must move; `None` if all nodes hold equal shares.
     pub ideal_move: Option<IdealMove>,
+    /// For how long a node that has restarted serves only its peers.
+    pub start_wait: Duration,
     /// Whether, without faults, every request reaches its node and gets an answer in the end.
     pub only_faults_lose_requests: bool,
     /// Whether the history has every message that a fault touched.

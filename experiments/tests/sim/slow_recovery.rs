@@ -1,0 +1,91 @@
+//! What delays a node's recovery: the time that it takes to start, and hints that are delivered in rounds.
+
+use crate::workbench::{Row, Workbench, number};
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_test_support::output::spaced;
+
+/// If this fails, a node serves its peers or its clients too early or too late, or the failures meanwhile get another cause.
+#[test]
+fn a_node_starts_and_then_waits_before_it_serves_clients() {
+    let bench = Workbench::with_plan(STARTS);
+    let said = spaced(&bench.says("run plan.toml", 0));
+    assert!(
+        said.contains("serve clients 1.5s after a restart"),
+        "{said}"
+    );
+    assert_eq!(said.matches("failed because").count(), 1, "{said}");
+    assert!(
+        said.contains("the node that the client asked was down"),
+        "{said}"
+    );
+
+    let operations = bench.table("ops.csv");
+    let first_after_crash = |is_wanted: &dyn Fn(&Row) -> bool| {
+        let served = operations
+            .iter()
+            .filter(|row| row["outcome"] == "ok" && is_wanted(row));
+        let times = served.map(|row| number(row, "invoked_ns") / 1e9);
+        times.filter(|at| *at > 2.1).fold(f64::INFINITY, f64::min)
+    };
+    let as_replica = first_after_crash(&|row| row["answered"].contains("n3"));
+    assert!((3.9..4.1).contains(&as_replica), "{as_replica}");
+    let as_coordinator = first_after_crash(&|row| row["asked"] == "n3");
+    assert!((4.5..4.7).contains(&as_coordinator), "{as_coordinator}");
+}
+
+/// If this fails, a crash spares a node that is still starting, or the node comes up at the time of the interrupted start.
+#[test]
+fn a_crash_during_the_start_begins_it_anew() {
+    let bench = Workbench::with_plan(STARTS);
+    bench.says(
+        "run plan.toml --set fault[0].every=1500ms --set fault[0].until=4s",
+        0,
+    );
+    let events = bench.table("events.csv");
+    let of_n3 = events
+        .iter()
+        .filter(|row| row["event"] == "machine" && row["node"] == "n3");
+    let changes =
+        Vec::from_iter(of_n3.map(|row| format!("{} {}", row["word"], number(row, "at_ns") / 1e9)));
+    assert_eq!(changes[changes.len() - 2], "crashed 3.5");
+    assert_eq!(changes[changes.len() - 1], "restarted 5.5");
+}
+
+/// If this fails, hints are delivered between the rounds, before they have waited for one, or by all nodes at the same moment.
+#[test]
+fn hints_are_delivered_in_rounds() {
+    let bench = Workbench::with_plan(
+        "duration = '4s'
+        settle = '4s'
+        cluster.nodes = 3
+        replication = { missed_write = 'hint', timeout = '50ms' }
+        repair = [{ kind = 'hint', period = '1s', batch = 1000, retry = '100ms' }]
+        client = { count = 2, rate = 100, update = 'blind' }
+        fault = [{ at = '2s', for = '300ms', partition = { isolate = 'n3' } }]",
+    );
+    bench.says("run plan.toml", 0);
+    assert_eq!(bench.figure("whole", "keys_diverged_at_end"), 0.0);
+    let mut deliveries = BTreeMap::<String, Vec<f64>>::new();
+    for row in bench.table("upkeep.csv") {
+        if row["chore"] == "hint-delivered" {
+            let at = number(&row, "at_ns") / 1e9;
+            deliveries.entry(row["node"].clone()).or_default().push(at);
+        }
+    }
+    let mut rounds = BTreeSet::new();
+    for times in deliveries.values() {
+        // The first hints are kept at 2.05 s. One round finds them, and the next delivers them, with all that have come since.
+        assert!((3.05..4.2).contains(&times[0]), "{times:?}");
+        assert!(times.iter().all(|at| at - times[0] < 0.05), "{times:?}");
+        rounds.insert((times[0] * 20.0) as u64);
+    }
+    assert_eq!(rounds.len(), 2, "{deliveries:?}");
+}
+
+const STARTS: &str = "duration = '6s'
+    cluster.nodes = 3
+    storage.kind = 'lsm'
+    replication = { r = 2, w = 2 }
+    sim = { start_time = '1s', start_wait = '500ms' }
+    client = { count = 3, rate = 200, update = 'blind' }
+    fault = [{ at = '2s', crash = 'n3', restart_after = '1s' }]";
