@@ -4,7 +4,7 @@
 //! replicas and nothing else happened to the key afterwards.
 
 use super::check_result::CheckResult;
-use super::features::{duration_option, has_option};
+use super::features::has_option;
 use super::placement::final_placements;
 use super::replica_checks::ReplicaContents;
 use crate::run::trial_run::TrialRun;
@@ -112,7 +112,10 @@ fn last_reads<'a>(trial: &'a TrialRun<'_>) -> BTreeMap<&'a Bytes, LastRead<'a>> 
     }
 
     let replication = &trial.plan.replication;
-    let timeout = duration_option(replication, "timeout").unwrap_or(Duration::MAX);
+    let timeout = trial
+        .plan
+        .quorums()
+        .map_or(Duration::MAX, |quorums| quorums.timeout_of_gets());
     let uses_digests = has_option(replication, "read_set", "digest");
     for event in &trial.events {
         let key = match event {

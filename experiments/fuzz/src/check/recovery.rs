@@ -247,8 +247,8 @@ fn slow_or_lossy(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     if let Some(obstacle) = loses_messages(plan) {
         return Some(obstacle);
     }
-    let node_timeouts =
-        ["timeout", "max_staleness"].map(|option| duration_option(&plan.replication, option));
+    let node_timeouts = ["timeout", "read_timeout", "max_staleness"]
+        .map(|option| duration_option(&plan.replication, option));
     let shortest_timeout = node_timeouts
         .into_iter()
         .flatten()

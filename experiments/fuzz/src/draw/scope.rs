@@ -149,6 +149,8 @@ impl SearchScope {
         drawn = self.vary(rng, drawn, variations::add_zones);
         drawn = self.vary(rng, drawn, variations::add_weights);
         drawn = self.vary(rng, drawn, variations::vary_clients);
+        drawn = self.vary(rng, drawn, variations::vary_reads);
+        drawn = self.vary(rng, drawn, variations::delay_recovery);
         Ok(drawn)
     }
 

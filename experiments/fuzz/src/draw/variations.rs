@@ -12,6 +12,7 @@ use tidemark_plan_language::Plan;
 use tidemark_plan_language::client::RoutingPolicy;
 use tidemark_plan_language::faults::members::steps;
 use tidemark_replica::declaration::ReplicaPlacement;
+use tidemark_replica::replication::quorum::ReadSet;
 
 /// In some plans with a log, makes every key a topic, whose retention removes records during the run.
 pub(crate) fn add_topics(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
@@ -140,6 +141,57 @@ pub(crate) fn vary_clients(rng: &mut RandomChoices, table: &mut Value, plan: &Pl
         table["client"]["discovery"] = false.into();
     }
     asks_random_replicas || keeps_first_list
+}
+
+/// In some plans whose reads ask only some replicas, lets the reads adapt to slow replicas, or gives them a longer timeout than writes.
+pub(crate) fn vary_reads(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
+    let Some(quorums) = plan
+        .quorums()
+        .filter(|quorums| quorums.read_set != ReadSet::All)
+    else {
+        return false;
+    };
+    let before = table.clone();
+    let part_of_load =
+        |rng: &mut RandomChoices| time_text(plan.duration.0 / rng.one_of(&[2, 10, 100]));
+    if plan.selection.is_none() && rng.with_probability(0.5) {
+        table["selection"] = json!({
+            "kind": "dynamic-snitch", "update_interval": part_of_load(rng), "reset_interval": part_of_load(rng),
+            "badness_threshold": rng.one_of(&[0.0, 1.0]),
+        });
+    } else if plan.selection.is_none() && rng.with_probability(0.2) {
+        table["selection"] = json!({ "kind": "fixed" });
+    }
+    if rng.with_probability(0.3) {
+        table["replication"]["speculation_update"] = part_of_load(rng).into();
+    }
+    if rng.with_probability(0.2) {
+        table["replication"]["read_timeout"] = time_text(quorums.timeout.0 * 2).into();
+    }
+    *table != before
+}
+
+/// In some plans, lets nodes take time to start again, or deliver their hints only in rounds.
+pub(crate) fn delay_recovery(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
+    let before = table.clone();
+    // The checks at the end need a cluster that has recovered.
+    let short_time = |rng: &mut RandomChoices| time_text(plan.settle.0 / rng.one_of(&[20, 200]));
+    for key in ["start_time", "start_wait"] {
+        if rng.with_probability(0.1) {
+            table["sim"][key] = short_time(rng).into();
+        }
+    }
+    for repair in table
+        .get_mut("repair")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        if repair["kind"] == "hint" && rng.with_probability(0.25) {
+            repair["period"] = short_time(rng).into();
+        }
+    }
+    *table != before
 }
 
 /// Slows some nodes down for a part of the load. A plan without service times gets short ones.

@@ -53,7 +53,8 @@ impl Drill<'_> {
         }));
         self.simulation.read_and_delete(&requests);
         // A read's repair may still be on its way.
-        self.simulation.wait(short_pause + 2 * quorums.timeout.0);
+        self.simulation
+            .wait(short_pause + quorums.timeout_of_gets() + quorums.timeout.0);
         requests.retain(|request| !self.is_on_a_replica(&request.key));
         self.wait_until_strays_are_gone(requests.iter().map(|request| &request.key));
         match requests
