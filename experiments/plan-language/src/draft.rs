@@ -3,7 +3,6 @@
 use super::backends::SIM;
 use super::{Plan, check, foreign};
 use crate::backends::backends;
-use crate::client::RoutingPolicy;
 use crate::errors::at;
 use crate::estimate::cost;
 use crate::faults::{machine, roles, sites};
@@ -14,8 +13,7 @@ use crate::schema::schema_check;
 use crate::source::builtin::{LayerFiles, is_built_in, read};
 use crate::source::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
 use crate::source::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
-use crate::source::sources;
-use serde::Deserialize as _;
+use crate::source::{inherited, sources};
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use tidemark_console::diagnostic::error::{PlanError, PlanErrors};
@@ -174,7 +172,7 @@ impl UnresolvedPlan {
         late: &[PlanOverride],
     ) -> Result<Plan, PlanErrors> {
         let mut layers = self.layers(backend, early, late)?;
-        self.keep_clients_sticky_if_needed(&mut layers);
+        inherited::drop_conflicts(&mut layers, self.is_stored);
         let mut plan = resolve(&layers).map_err(|errors| layers.locate(errors))?;
         // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
         if backend == SIM.0
@@ -221,33 +219,6 @@ impl UnresolvedPlan {
         }
         layers.table.retain(|key, _| !SWEEP_KEYS.contains(&key));
         Ok(layers)
-    }
-
-    /// Replaces an inherited route `random-replica` with `sticky`, if the plan adds gateways or `move_after`, which rule that route out. So a
-    /// plan can extend `systems/cassandra` in these ways without naming a route.
-    fn keep_clients_sticky_if_needed(&self, layers: &mut Layers) {
-        let setting = |table: &str, key: &str| layers.table.get(table)?.get(key);
-        let route = setting("client", "route")
-            .cloned()
-            .map(RoutingPolicy::deserialize);
-        if !matches!(route, Some(Ok(RoutingPolicy::RandomReplica))) {
-            return;
-        }
-        let has_gateways = setting("cluster", "gateways").and_then(Toml::as_integer) > Some(0);
-        let gateways_layer = layers
-            .layer_of(&at("cluster.gateways"))
-            .filter(|_| has_gateways);
-        let moves = setting("client", "move_after").is_some();
-        let moves_layer = layers.layer_of(&at("client.move_after")).filter(|_| moves);
-        let route_layer = layers.layer_of(&at("client.route"));
-        // A stored plan has merged its layers into one.
-        let is_overruled =
-            |layer: Option<usize>| layer > route_layer || self.is_stored && layer == route_layer;
-        if (is_overruled(gateways_layer) || is_overruled(moves_layer))
-            && let Some(Toml::Table(client)) = layers.table.get_mut("client")
-        {
-            client.remove("route");
-        }
     }
 
     /// The plan's keys that describe the whole experiment and not a single run, such as `vary` and `goal`.

@@ -2,6 +2,7 @@
 
 pub(crate) mod builtin;
 pub mod files;
+pub(crate) mod inherited;
 pub(crate) mod layers;
 pub(crate) mod short_forms;
 pub mod sources;

@@ -297,7 +297,7 @@ impl UnresolvedPlan {
         let written = if axes.is_empty() {
             WrittenValues::default()
         } else {
-            WrittenValues::of(&self.layers(backend, &[], &[])?.table, base.client.route)?
+            WrittenValues::of(&self.layers(backend, &[], &[])?.table, &base)?
         };
         let mut sweep = Sweep {
             name: self.name.clone(),

@@ -19,6 +19,7 @@ use tidemark_proto::compat::{Released, released};
 use tidemark_proto::{released_struct, released_traits};
 use tidemark_replica::admission::AdmissionOptions;
 use tidemark_replica::handover::HandoverOptions;
+use tidemark_replica::selection::DYNAMIC_SNITCH;
 use tidemark_server::FrontOptions;
 
 released_struct! {
@@ -53,10 +54,16 @@ released_struct! {
         sim: SimOptions as converted,
     }
     drops { phase: Vec::new(), time_step: None, files: tidemark_plan_language::source::files::PlanFiles::default(), }
-    refuses { selection: None, figures: tidemark_plan_language::FigureScope::All, }
+    refuses { selection: None => except has_snitch, figures: tidemark_plan_language::FigureScope::All, }
 }
 
 released_traits!(Plan: Deserialize, JsonSchema);
+
+/// The built-in plan `systems/cassandra` has this selection. It must still load, as it was released: without one.
+fn has_snitch(plan: &tidemark_plan_language::Plan) -> bool {
+    let selection = plan.selection.as_ref();
+    selection.is_some_and(|selection| selection.kind == DYNAMIC_SNITCH)
+}
 
 released_struct! {
     /// The nodes, gateways and spare nodes.
@@ -79,6 +86,11 @@ released_struct! {
         happenings: u64,
         service: Option<Distribution>,
         sync_latency: Option<Distribution>,
+    }
+    // The built-in plan `systems/cassandra` has these, and must still load.
+    drops {
+        start_time: None,
+        start_wait: None,
     }
     refuses {
         draw_by_time: false,

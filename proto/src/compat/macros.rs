@@ -4,14 +4,14 @@
 ///
 /// The internal struct may have gained fields since the public one was released. List each such field with its default. Put it under
 /// `drops` if old programs can do without it. Put it under `refuses` if another value changes what the struct means; the conversion then
-/// fails. If the struct also has private fields, end it with `..`. It then keeps the whole internal value for them.
+/// fails, unless a function after `=> except` lets it drop the value. If the struct also has private fields, end it with `..`. It then keeps the whole internal value for them.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! released_struct {
     (
         $(#[$meta:meta])* $vis:vis struct $name:ident = $open:ty { $($field:ident: $type:ty $(as $mark:ident)?,)* }
         $(drops { $($dropped:ident: $usual:expr,)* })?
-        $(refuses { $($refused:ident: $default:expr,)* })?
+        $(refuses { $($refused:ident: $default:expr $(=> except $may_drop:path)?,)* })?
     ) => {
         $(#[$meta])*
         #[doc = concat!("\n\nThe fields are described in [`", stringify!($open), "`].")]
@@ -33,7 +33,7 @@ macro_rules! released_struct {
 
             #[inline]
             fn from_open(open: $open) -> Result<Self, $crate::compat::Unreleased> {
-                $($(if open.$refused != $default {
+                $($(if open.$refused != $default $(&& !$may_drop(&open))? {
                     return Err($crate::compat::Unreleased(concat!("`", stringify!($refused), "`")));
                 })*)?
                 Ok(Self { $($field: $crate::released_field!(from open.$field $(, $mark)?),)* })

@@ -10,10 +10,14 @@ pub(super) fn follow(manifest: &mut Manifest) {
     if has_fixed_node_list(&manifest.plan_toml, manifest.format) {
         add_setting(manifest, "client.discovery", "false");
     }
-    // This preset had sticky clients without failover.
-    if manifest.format < 5 && manifest.replay.contains(" systems/cassandra ") {
-        add_setting(manifest, "client.route", "sticky");
-        add_setting(manifest, "client.failover", "false");
+    if manifest.format < 5 {
+        // The command's own settings come later, so they prevail.
+        let settings = FORMER_CASSANDRA.map(|setting| format!("--set {setting} "));
+        let preset = " run systems/cassandra ";
+        manifest.replay =
+            manifest
+                .replay
+                .replacen(preset, &(preset.to_owned() + &settings.concat()), 1);
     }
 }
 
@@ -53,6 +57,19 @@ fn follow_dynamo(manifest: &mut Manifest) {
     }
 }
 
+/// The settings that give the preset `systems/cassandra` the behaviour that it had in results of format 4.
+const FORMER_CASSANDRA: [&str; 10] = [
+    "client.route=sticky",
+    "client.failover=false",
+    "client.timeout=3s",
+    "settle=3s",
+    "selection.kind=fixed",
+    "replication.read_timeout=2s",
+    "replication.speculation_update=0s",
+    "'repair[1].period=0s'",
+    "sim.start_time=0s",
+    "sim.start_wait=0s",
+];
 const NO_FAILOVER: &str = " --set client.failover=false";
 
 #[cfg(test)]

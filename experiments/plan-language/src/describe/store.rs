@@ -1,11 +1,14 @@
 //! Describes a plan's store by what its strategies do with their options.
 
-use crate::{Plan, SimOptions};
+use crate::faults::machine::FaultKind;
+use crate::{Fault, Plan, SimOptions};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::NodeId;
+use tidemark_core::span::Span;
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::replication::quorum::{CoordinatorPolicy, QuorumOptions, Quorums, ReadSet};
+use tidemark_replica::selection::DYNAMIC_SNITCH;
 use tidemark_stats::words::{counted, level, milliseconds};
 use tidemark_store_interface::system::OWN;
 
@@ -38,6 +41,7 @@ pub fn store(plan: &Plan) -> Vec<String> {
     if plan.system.kind == OWN {
         parts.extend(replication(plan));
         parts.extend(service_times(&plan.sim));
+        parts.extend(start_time(plan));
     }
     parts
 }
@@ -105,11 +109,20 @@ pub fn repair(plan: &Plan) -> Option<Vec<String>> {
         .iter()
         .filter_map(|repair| match repair.kind.as_str() {
             "read" => read_repair(repair, &quorums),
-            "hint" => Some("hinted handoff".to_owned()),
+            "hint" => Some(hinted_handoff(repair)),
             "pull" => Some("a starting node pulls its keys".to_owned()),
             other => Some(other.to_owned()),
         });
     Some(names.collect())
+}
+
+/// Describes hinted handoff, with the period of its rounds if it has any.
+fn hinted_handoff(repair: &StrategyChoice) -> String {
+    let period = repair.options.get("period").and_then(Value::as_str);
+    match period.and_then(|text| text.parse::<Span>().ok()) {
+        Some(period) if !period.0.is_zero() => format!("hinted handoff every {period}"),
+        _ => "hinted handoff".to_owned(),
+    }
 }
 
 /// Describes the plan's read repair in a phrase such as "blocking read repair"; `None` if the options turn read repair off.
@@ -172,6 +185,10 @@ fn replication(plan: &Plan) -> Vec<String> {
         versioning,
     ];
     phrases.extend(request_paths(&options));
+    let selection = plan.selection.as_ref();
+    if selection.is_some_and(|selection| selection.kind == DYNAMIC_SNITCH) {
+        phrases.push("reads avoid slow replicas".to_owned());
+    }
     phrases.extend(further_waits(&options.quorums));
     phrases
 }
@@ -204,6 +221,15 @@ fn service_times(options: &SimOptions) -> Option<String> {
     }
     let time = options.service.as_ref()?.in_words();
     Some(format!("simulated nodes take {time} per message"))
+}
+
+/// How long a simulated node takes from its restart until it serves clients; `None` if it takes no time, or if no fault kills a node.
+fn start_time(plan: &Plan) -> Option<String> {
+    let kills = |fault: &Fault| matches!(fault.or_stand_in(), Fault::Machine(fault) if FaultKind::is_killing(fault.kind.name()));
+    let [start, wait] = [plan.sim.start_time, plan.sim.start_wait].map(Option::unwrap_or_default);
+    let total = Span(start.0.saturating_add(wait.0));
+    (!total.0.is_zero() && plan.fault.iter().any(kills))
+        .then(|| format!("simulated nodes serve clients {total} after a restart"))
 }
 
 /// A phrase for each option that makes a request wait for more than the first R or W answers, such as "reads need 2 of the key's own

@@ -3,7 +3,7 @@
 //! The crash of a zone becomes a list of nodes, with a name like `east crashes`. If the sweep stored that, a cell with another zone would
 //! keep the name, and a cell with more nodes would keep the list.
 
-use crate::client::RoutingPolicy;
+use crate::Plan;
 use crate::faults::{roles, sites};
 use serde_json::{Value, json};
 use toml::{Table, Value as Toml};
@@ -14,6 +14,8 @@ pub(crate) struct WrittenValues {
     in_lists: Vec<WrittenValue>,
     /// The route, if it has given way to sticky clients.
     route: Option<Toml>,
+    /// The selection, if it was dropped because reads have no choice of replicas.
+    selection: Option<Toml>,
 }
 
 /// The value of one key, in one table of `[[fault]]` or `[[network]]`.
@@ -27,8 +29,8 @@ struct WrittenValue {
 }
 
 impl WrittenValues {
-    /// Finds the values in the merged table of a plan. `route` is the route that the plan has resolved to.
-    pub(crate) fn of(written: &Table, route: RoutingPolicy) -> anyhow::Result<Self> {
+    /// Finds the values in the merged table of a plan. `plan` is what that table has resolved to.
+    pub(crate) fn of(written: &Table, plan: &Plan) -> anyhow::Result<Self> {
         let mut before = serde_json::to_value(written)?;
         roles::spell_out(&mut before);
         let mut after = before.clone();
@@ -54,15 +56,20 @@ impl WrittenValues {
             }
         }
         let written_route = before.pointer("/client/route");
-        let replaced_route = written_route.filter(|written: &&Value| **written != json!(route));
+        let replaced_route =
+            written_route.filter(|written: &&Value| **written != json!(plan.client.route));
         Ok(Self {
             in_lists,
             route: replaced_route.map(Toml::try_from).transpose()?,
+            selection: written
+                .get("selection")
+                .filter(|_| plan.selection.is_none())
+                .cloned(),
         })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.in_lists.is_empty() && self.route.is_none()
+        self.in_lists.is_empty() && self.route.is_none() && self.selection.is_none()
     }
 
     /// Puts the values back into the table of the resolved plan.
@@ -82,6 +89,9 @@ impl WrittenValues {
                 Some(value) => table.insert(key.clone(), value.clone()),
                 None => table.remove(key),
             };
+        }
+        if let Some(selection) = &self.selection {
+            plan.insert("selection".to_owned(), selection.clone());
         }
         if let (Some(route), Some(Toml::Table(client))) = (&self.route, plan.get_mut("client")) {
             client.insert("route".to_owned(), route.clone());

@@ -139,10 +139,15 @@ impl System {
             let list = fault.list(duration).replace("{clocks}", clocks);
             writeln!(text, "condition.{label:?} = {{ fault = {list} }}")?;
         }
-        // Each client stays with its own node, so that a fault strikes the same clients in every preset.
-        let sticky = ["client.route=sticky", "client.failover=false"];
-        let sticky = sticky.iter().filter(|_| self.is_preset());
-        let sets: Vec<_> = sticky.chain(sets).map(|set| (*set).to_owned()).collect();
+        // Each client stays with its own node, and nodes start at once. So a fault strikes the same clients for the same time in every preset.
+        let shared = [
+            "client.route=sticky",
+            "client.failover=false",
+            "sim.start_time=0s",
+            "sim.start_wait=0s",
+        ];
+        let shared = shared.iter().filter(|_| self.is_preset());
+        let sets: Vec<_> = shared.chain(sets).map(|set| (*set).to_owned()).collect();
         UnresolvedPlan::inner(name, &text, &sets)
     }
 }

@@ -1,0 +1,61 @@
+//! Lets a plan that extends `systems/cassandra` use settings which some of that preset's own settings rule out.
+
+use crate::client::RoutingPolicy;
+use crate::errors::at;
+use crate::source::layers::Layers;
+use serde::Deserialize as _;
+use tidemark_replica::selection::DYNAMIC_SNITCH;
+use tidemark_store_interface::system::OWN;
+use toml::Value as Toml;
+
+/// Drops the inherited settings that conflict with those of higher layers. A plan that `is_stored` has merged its layers into one, so any of
+/// its settings may be inherited.
+pub(crate) fn drop_conflicts(layers: &mut Layers, is_stored: bool) {
+    keep_clients_sticky_if_needed(layers, is_stored);
+    drop_idle_snitch(layers, is_stored);
+}
+
+/// Replaces an inherited route `random-replica` with `sticky`, if the plan adds gateways or `move_after`, which rule that route out. So a
+/// plan can extend `systems/cassandra` in these ways without naming a route.
+fn keep_clients_sticky_if_needed(layers: &mut Layers, is_stored: bool) {
+    let setting = |table: &str, key: &str| layers.table.get(table)?.get(key);
+    let route = setting("client", "route")
+        .cloned()
+        .map(RoutingPolicy::deserialize);
+    if !matches!(route, Some(Ok(RoutingPolicy::RandomReplica))) {
+        return;
+    }
+    let has_gateways = setting("cluster", "gateways").and_then(Toml::as_integer) > Some(0);
+    let gateways_layer = layers
+        .layer_of(&at("cluster.gateways"))
+        .filter(|_| has_gateways);
+    let moves = setting("client", "move_after").is_some();
+    let moves_layer = layers.layer_of(&at("client.move_after")).filter(|_| moves);
+    let route_layer = layers.layer_of(&at("client.route"));
+    let is_overruled =
+        |layer: Option<usize>| layer > route_layer || is_stored && layer == route_layer;
+    if (is_overruled(gateways_layer) || is_overruled(moves_layer))
+        && let Some(Toml::Table(client)) = layers.table.get_mut("client")
+    {
+        client.remove("route");
+    }
+}
+
+/// Drops an inherited dynamic snitch, if the plan changes the store so that no read has a choice of replicas. Such a selection would be
+/// refused, although the plan that extends `systems/cassandra` has never named it.
+fn drop_idle_snitch(layers: &mut Layers, is_stored: bool) {
+    let text = |table: &str, key: &str| layers.table.get(table)?.get(key)?.as_str();
+    if text("selection", "kind") != Some(DYNAMIC_SNITCH) {
+        return;
+    }
+    let is_own = text("system", "kind").is_none_or(|kind| kind == OWN);
+    let has_choice =
+        is_own && text("replication", "read_set").is_some_and(|read_set| read_set != "all");
+    let snitch_layer = layers.layer_of(&at("selection.kind"));
+    let is_inherited = ["system.kind", "replication.kind", "replication.read_set"]
+        .into_iter()
+        .any(|key| is_stored || layers.layer_of(&at(key)) > snitch_layer);
+    if !has_choice && is_inherited {
+        layers.table.remove("selection");
+    }
+}
