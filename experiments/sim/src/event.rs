@@ -53,7 +53,7 @@ pub(super) enum SimEvent {
     Inject { node: usize, effect: FaultEffect },
     /// A machine fault ends.
     Recover { node: usize, effect: FaultEffect },
-    /// A node has spent `sim.start_time` on its start. The event is ignored if another fault has struck the node meanwhile.
+    /// A node has spent `sim.start_time` on its start.
     StartDone { node: usize },
     /// A fault that names the leader or a follower is due.
     RoleFaultDue(Box<RoleOccurrence>),

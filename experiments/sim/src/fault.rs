@@ -1,10 +1,11 @@
 //! Machine faults in the simulated world.
 
 use super::event::SimEvent;
-use super::machine::{MessageOrigin, QueuedInput, operation_of};
+use super::machine::{Machine, MessageOrigin, QueuedInput, operation_of};
 use super::world::World;
 use std::collections::BTreeMap;
-use tidemark_core::event::{DetailLevel, Event, MachineChange};
+use std::time::Duration;
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, MachineChange};
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_plan_language::faults::machine::FaultEffect;
@@ -14,15 +15,11 @@ use tidemark_verdict::Incident;
 impl World {
     /// Begins a fault on a machine, and records what it changed.
     pub(super) fn inject(&mut self, node: usize, effect: FaultEffect) {
-        // A node that is starting has a process, which these faults can strike. The simulator has one only once the start is done.
-        let needs_process = matches!(
-            effect,
-            FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Pause
-        );
-        if needs_process && self.machines[node].starting_until.is_some() {
-            self.restart(node);
-        }
         let machine = &mut self.machines[node];
+        if machine.is_starting && stops_process(effect) {
+            machine.spared_at.push(self.now);
+            return;
+        }
         let Some(change) = machine.inject(effect, self.now, &self.config) else {
             return;
         };
@@ -86,40 +83,67 @@ impl World {
 
     /// An incident for each fault that has slowed a node which had no work that takes time.
     pub(super) fn idle_slowdowns(&self) -> Vec<Incident> {
-        // For each fault, and each node that it has slowed: whether the node ever felt it.
-        let mut by_fault = BTreeMap::<&str, BTreeMap<NodeId, bool>>::new();
-        for span in self.slowdowns.iter().filter(|span| span.from <= self.now) {
+        let has_felt = |machine: &Machine, at| machine.felt_slowdowns.contains(&at);
+        let mut incidents = Vec::new();
+        for (fault, nodes) in self.strikes_by_fault(&self.slowdowns, has_felt) {
+            let idle = nodes.iter().filter(|(_, strikes)| !strikes.contains(&true));
+            let idle = Vec::from_iter(idle.map(|(node, _)| node.to_string()));
+            let Some(first) = idle.first() else { continue };
+            let cause = format!("{first} handled no message that has a service time");
+            let remedy = "set `sim.service`, or slow a node that gets requests";
+            let has_effect = idle.len() < nodes.len();
+            incidents.push(incident_of_spared(
+                fault,
+                has_effect.then_some(idle),
+                cause,
+                remedy,
+            ));
+        }
+        incidents
+    }
+
+    /// An incident for each fault that was to stop a node which was still starting. Such a node has no process in the simulator.
+    pub(super) fn spared_starts(&self) -> Vec<Incident> {
+        let has_struck = |machine: &Machine, at| !machine.spared_at.contains(&at);
+        let mut incidents = Vec::new();
+        for (fault, nodes) in self.strikes_by_fault(&self.stops, has_struck) {
+            let spared = nodes.iter().filter(|(_, strikes)| strikes.contains(&false));
+            let spared = Vec::from_iter(spared.map(|(node, _)| node.to_string()));
+            let Some(first) = spared.first() else {
+                continue;
+            };
+            let cause = format!("{first} was still starting");
+            let remedy = "leave more than `sim.start_time` after a restart";
+            let has_effect = nodes.values().any(|strikes| strikes.contains(&true));
+            incidents.push(incident_of_spared(
+                fault,
+                has_effect.then_some(spared),
+                cause,
+                remedy,
+            ));
+        }
+        incidents
+    }
+
+    /// For each fault among `spans`, and each of its nodes: whether each occurrence so far had an effect. `had_effect` tells that from the
+    /// node's machine and the start of the occurrence.
+    fn strikes_by_fault<'a>(
+        &self,
+        spans: &'a [FaultSpan],
+        had_effect: impl Fn(&Machine, Duration) -> bool,
+    ) -> BTreeMap<&'a str, BTreeMap<NodeId, Vec<bool>>> {
+        let mut by_fault = BTreeMap::<&str, BTreeMap<NodeId, Vec<bool>>>::new();
+        for span in spans.iter().filter(|span| span.from <= self.now) {
             let nodes = by_fault.entry(&span.name).or_default();
             for node in &span.targets.nodes {
                 let machine = &self.machines[self.lanes.index_of(*node)];
-                *nodes.entry(*node).or_default() |= machine.felt_slowdowns.contains(&span.from);
+                nodes
+                    .entry(*node)
+                    .or_default()
+                    .push(had_effect(machine, span.from));
             }
         }
-        let incident = |(fault, nodes): (&str, BTreeMap<NodeId, bool>)| {
-            let idle = nodes.iter().filter(|(_, has_felt_it)| !**has_felt_it);
-            let idle = Vec::from_iter(idle.map(|(node, _)| node.to_string()));
-            let fault = fault.to_owned();
-            let cause = format!(
-                "{} handled no message that has a service time",
-                idle.first()?
-            );
-            let remedy = "set `sim.service`, or slow a node that gets requests".to_owned();
-            Some(if idle.len() == nodes.len() {
-                Incident::IneffectiveFault {
-                    fault,
-                    cause,
-                    remedy,
-                }
-            } else {
-                Incident::SparedNodes {
-                    fault,
-                    nodes: idle,
-                    cause,
-                    remedy,
-                }
-            })
-        };
-        by_fault.into_iter().filter_map(incident).collect()
+        by_fault
     }
 
     /// Begins the start of a crashed node. Does nothing if the node is up, or is starting already.
@@ -129,23 +153,21 @@ impl World {
             return self.restart(node);
         };
         let machine = &mut self.machines[node];
-        if !machine.is_up() && machine.starting_until.is_none() {
+        if !machine.is_up() && !machine.is_starting {
             let done_at = self.now.saturating_add(start_time);
-            machine.starting_until = Some(done_at);
+            machine.is_starting = true;
             self.queue.push(done_at, SimEvent::StartDone { node });
         }
     }
 
     pub(super) fn on_start_done(&mut self, node: usize) {
-        if self.machines[node].starting_until == Some(self.now) {
-            self.restart(node);
-            self.update_clock_drift(node);
-        }
+        self.restart(node);
+        self.update_clock_drift(node);
     }
 
     /// Restarts a crashed node on whatever its disk has kept. Does nothing if the node is up.
     fn restart(&mut self, node: usize) {
-        self.machines[node].starting_until = None;
+        self.machines[node].is_starting = false;
         let Some(change) = self.machines[node].restart(&self.config) else {
             return;
         };
@@ -216,5 +238,37 @@ impl World {
             node: self.machines[node].id,
             change,
         });
+    }
+}
+
+/// True if a fault with this effect kills or pauses the node's process.
+pub(super) fn stops_process(effect: FaultEffect) -> bool {
+    matches!(
+        effect,
+        FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Pause
+    )
+}
+
+/// The incident of a fault that has left out the `spared` nodes; `None` means that it had no effect at all.
+fn incident_of_spared(
+    fault: &str,
+    spared: Option<Vec<String>>,
+    cause: String,
+    remedy: &str,
+) -> Incident {
+    let fault = fault.to_owned();
+    let remedy = remedy.to_owned();
+    match spared {
+        Some(nodes) => Incident::SparedNodes {
+            fault,
+            nodes,
+            cause,
+            remedy,
+        },
+        None => Incident::IneffectiveFault {
+            fault,
+            cause,
+            remedy,
+        },
     }
 }

@@ -180,6 +180,7 @@ impl Simulation {
             });
         }
         incidents.extend(self.world.idle_slowdowns());
+        incidents.extend(self.world.spared_starts());
         incidents.extend(
             self.world
                 .role_faults

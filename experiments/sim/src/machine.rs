@@ -33,8 +33,10 @@ pub(super) struct Machine {
     pub(super) first_damage: Option<Duration>,
     /// The node's process; `None` while it is down.
     pub(super) replica: Option<Replica>,
-    /// When the start that is under way will be done; `None` unless the node is starting.
-    pub(super) starting_until: Option<Duration>,
+    /// True while the node is down only because its start takes time.
+    pub(super) is_starting: bool,
+    /// When faults were to stop the node while it was starting.
+    pub(super) spared_at: Vec<Duration>,
     /// Until this time, the node serves only its peers, because it has just started.
     pub(super) closed_until: Duration,
     /// The faults in force on the clock and the disk.
@@ -130,7 +132,8 @@ impl Machine {
             alarm: None,
             paused: None,
             first_damage: None,
-            starting_until: None,
+            is_starting: false,
+            spared_at: Vec::new(),
             closed_until: Duration::ZERO,
             replica: Some(Replica::new(config, id, 1, disk)?),
             conditions: MachineConditions::default(),

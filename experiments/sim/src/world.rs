@@ -31,6 +31,7 @@ use super::calls::OpenCalls;
 use super::connections::{Endpoints, TcpConnections};
 use super::copies::CopyLog;
 use super::event::SimEvent;
+use super::fault::stops_process;
 use super::lanes::Lanes;
 use super::machine::{EPOCH, Machine, MessageOrigin};
 use super::service_times::ServiceTimes;
@@ -84,6 +85,8 @@ pub(super) struct World {
     pub(super) role_faults: Option<Box<RoleFaults>>,
     /// Every occurrence of a fault that slows nodes down, also those that are still to come.
     pub(super) slowdowns: Vec<FaultSpan>,
+    /// The faults that kill or pause nodes, if nodes take time to start.
+    pub(super) stops: Vec<FaultSpan>,
     pub(super) clients: Clients,
     /// The time of the clients' current alarm.
     pub(super) clients_alarm: Option<Duration>,
@@ -152,6 +155,7 @@ impl World {
             actions: Vec::new(),
             outputs: Vec::new(),
             slowdowns: Vec::new(),
+            stops: Vec::new(),
             remark_collector: None,
             concurrent_states: None,
             copy_log: None,
@@ -332,6 +336,9 @@ impl World {
         // A factor of 1 is meant to do nothing.
         if matches!(effect, FaultEffect::Slow(factor) if factor > 1.0) {
             self.slowdowns.push(injection.span.clone());
+        }
+        if self.options.start_time.is_some() && stops_process(effect) {
+            self.stops.push(injection.span.clone());
         }
         self.queue
             .push(from, SimEvent::record_fault(injection.span));

@@ -33,22 +33,25 @@ fn a_node_starts_and_then_waits_before_it_serves_clients() {
     assert!((4.5..4.7).contains(&as_coordinator), "{as_coordinator}");
 }
 
-/// If this fails, a crash spares a node that is still starting, or the node comes up at the time of the interrupted start.
+/// If this fails, a fault brings a starting node up early, or leaves it out without a word.
 #[test]
-fn a_crash_during_the_start_begins_it_anew() {
+fn a_fault_during_the_start_is_reported_and_changes_nothing() {
     let bench = Workbench::with_plan(STARTS);
-    bench.says(
-        "run plan.toml --set fault[0].every=1500ms --set fault[0].until=4s",
-        0,
-    );
-    let events = bench.table("events.csv");
-    let of_n3 = events
-        .iter()
-        .filter(|row| row["event"] == "machine" && row["node"] == "n3");
-    let changes =
-        Vec::from_iter(of_n3.map(|row| format!("{} {}", row["word"], number(row, "at_ns") / 1e9)));
-    assert_eq!(changes[changes.len() - 2], "crashed 3.5");
-    assert_eq!(changes[changes.len() - 1], "restarted 5.5");
+    let crash = "{at='2s',crash='n3',restart_after='1s'}";
+    for second in ["pause='n3',for='1ms'", "wipe='n3',restart_after='1ms'"] {
+        let faults = format!("fault=[{crash},{{at='3500ms',{second}}}]");
+        let said = bench.says(
+            &format!("run plan.toml --set {faults} --goal stale<=0.5"),
+            10,
+        );
+        assert!(spaced(&said).contains("n3 was still starting"), "{said}");
+        let events = bench.table("events.csv");
+        let changes = events
+            .iter()
+            .filter(|row| row["event"] == "machine" && row["node"] == "n3");
+        let times = Vec::from_iter(changes.map(|row| number(row, "at_ns") / 1e9));
+        assert_eq!(times, [0.0, 2.0, 4.0]);
+    }
 }
 
 /// If this fails, hints are delivered between the rounds, before they have waited for one, or by all nodes at the same moment.

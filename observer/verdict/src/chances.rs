@@ -120,7 +120,8 @@ impl Chances {
         }
         if let Some(node) = first_untested(&self.nodes) {
             let cause = format!("the node {node} did not serve its requests");
-            let remedy = "make it answer, or send it no requests";
+            let remedy =
+                "make it answer, send it no requests, or raise `duration` if it is slow to start";
             return Some(NotJudgedReason::new(ReasonKind::SilentNode, cause, remedy));
         }
         let fault = first_untested(&self.faults)?;

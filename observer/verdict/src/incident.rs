@@ -297,7 +297,7 @@ impl Incident {
                 format!(
                     "the node {node} served no request since it last started, not even while nothing was wrong"
                 ),
-                "make it answer, or send it no requests",
+                "make it answer, send it no requests, or raise `duration` if it is slow to start",
             ),
             Self::Overload(overload) => (
                 ReasonKind::Overload,

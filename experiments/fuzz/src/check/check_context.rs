@@ -219,8 +219,8 @@ impl CheckContext<'_> {
             Promise::SurvivesCrash => {
                 judge_with_exclusions(trial, [ever_damaged_copies(trial)], of_replicas)
                     .explain_if_no_chances(
-                        "no node held a key when it crashed",
-                        "crash a replica after the first writes",
+                        "no node held a key when it crashed, and then started again",
+                        "crash a replica after the first writes, and leave it time to start",
                     )
             }
             Promise::AgreesInAnyOrder => self.check_agreement(),
