@@ -1,6 +1,7 @@
 //! How reads adapt to a slow replica: the dynamic snitch, speculation by whole reads, and a timeout of their own.
 
 use crate::simulation::{load_operations, plan};
+use crate::workbench::Workbench;
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind, Outcome};
 use tidemark_core::id::NodeId;
@@ -84,7 +85,22 @@ fn an_inherited_snitch_gives_way_if_reads_have_no_choice() {
             "{setting}"
         );
     }
-    assert!(plan("quickstart", &["selection.kind=dynamic-snitch"]).is_err());
+    // One that the user names is refused instead, also on top of a stored plan.
+    let bench = Workbench::with_plan("duration = '2s'\nfault = []");
+    bench.says("run plan.toml", 0);
+    for base in ["plan.toml", "results/latest"] {
+        let said = bench.says(
+            &format!("run {base} --set selection.kind=dynamic-snitch"),
+            3,
+        );
+        assert!(said.contains("reads ask all replicas"), "{said}");
+    }
+    let log = [
+        "replication={ kind = 'raft', n = 3 }",
+        "repair=[]",
+        "selection.kind=fixed",
+    ];
+    plan("quickstart", &log).unwrap();
 }
 
 /// The reads that begin in a period of a run in which n3 is slow, unless `settings` has other faults.

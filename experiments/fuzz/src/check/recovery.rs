@@ -252,6 +252,7 @@ fn slow_or_lossy(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let shortest_timeout = node_timeouts
         .into_iter()
         .flatten()
+        .filter(|timeout| !timeout.is_zero())
         .fold(plan.client.timeout.0, Duration::min);
     // A request may be forwarded, and a write may need a read first.
     let has_slow_network = round_trip(plan, 0.9).saturating_mul(3) > shortest_timeout;

@@ -52,9 +52,10 @@ fn drop_idle_snitch(layers: &mut Layers, is_stored: bool) {
     let has_choice =
         is_own && text("replication", "read_set").is_some_and(|read_set| read_set != "all");
     let snitch_layer = layers.layer_of(&at("selection.kind"));
-    let is_inherited = ["system.kind", "replication.kind", "replication.read_set"]
+    let is_overruled = ["system.kind", "replication.kind", "replication.read_set"]
         .into_iter()
-        .any(|key| is_stored || layers.layer_of(&at(key)) > snitch_layer);
+        .any(|key| layers.layer_of(&at(key)) > snitch_layer);
+    let is_inherited = is_overruled || is_stored && snitch_layer == Some(0);
     if !has_choice && is_inherited {
         layers.table.remove("selection");
     }

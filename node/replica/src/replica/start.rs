@@ -252,6 +252,9 @@ fn install_selection(
         selection::SEAM.entries(),
         choice,
         |constructor| {
+            if choice.kind == selection::FIXED && replication.selection().is_none() {
+                return Ok(());
+            }
             let reason = "selection is set, but this replication has no quorums; leave it out";
             let slot = replication.selection().ok_or(OptionError::new(reason))?;
             *slot = Some(constructor(&choice.options, identity)?);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use tidemark_core::registry::OptionError;
-use tidemark_core::span::{Period, Span};
+use tidemark_core::span::Span;
 use tidemark_core::topology::Locations;
 
 /// How many replicas hold a key, how many must answer, and what is done about those that do not.
@@ -78,10 +78,10 @@ pub struct Quorums {
     /// How long a coordinator waits for replicas. Too short: requests fail needlessly; too long: clients wait for dead nodes.
     #[serde(default = "default_timeout")]
     pub timeout: Span,
-    /// Takes the place of `timeout` for gets.
+    /// If above zero, takes the place of `timeout` for gets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-fuzz" = false))]
-    pub read_timeout: Option<Period>,
+    pub read_timeout: Option<Span>,
     /// Which node coordinates a request.
     #[serde(default)]
     pub coordinator: CoordinatorPolicy,
@@ -232,8 +232,8 @@ impl Quorums {
     /// How long a coordinator waits for the replicas of a get.
     #[must_use]
     pub fn timeout_of_gets(&self) -> Duration {
-        self.read_timeout
-            .map_or(self.timeout.0, |timeout| timeout.0)
+        let own = self.read_timeout.filter(|timeout| !timeout.0.is_zero());
+        own.unwrap_or(self.timeout).0
     }
 
     /// Checks that the quorums can be met. `min_w` is the smallest W allowed.
