@@ -58,7 +58,7 @@ impl FormerKeys {
 
     /// Updates the remembered key placements after this node has adopted the membership configuration that follows `previous`. If a
     /// membership change has ended normally, the node remembers the old placement. If an operator overrode the change, or the node missed
-    /// one of its steps, the node forgets all placements.
+    /// one of its steps or did not move all its keys, the node forgets all placements.
     pub(super) fn on_adoption(&mut self, context: &Context<'_>, previous: &MembershipConfig) {
         let view = &context.view;
         let config = view.members_config();
@@ -69,9 +69,14 @@ impl FormerKeys {
         // A ring that heals itself goes on without members that may have the only copy of a write, as an operator's override does.
         let is_ordinary =
             *config == expected && config.without().is_empty() && !view.removes_dead_members;
-        if !is_ordinary || planted!("handed-over-keys-are-strays") {
+        // A replacement can end while the old node is still moving its keys. It held those in earlier placements too, so they would seem
+        // to have been handed over in an earlier change.
+        let has_ended = config.under_way.is_none();
+        let has_unmoved_keys = has_ended && !self.has_moved_keys;
+        if !is_ordinary || has_unmoved_keys || planted!("handed-over-keys-are-strays") {
             self.forget();
-        } else if config.under_way.is_none() && std::mem::take(&mut self.has_moved_keys) {
+        } else if has_ended {
+            self.has_moved_keys = false;
             self.placements.extend(view.lists(&previous.roster).ok());
         }
     }
