@@ -1,6 +1,6 @@
 //! Writes that never won: acknowledged, but an older write with a later timestamp kept them out of every replica.
 //!
-//! No replica ever reports the write as held, and when it returned, one of the replicas that answered it held a write that was
+//! No replica ever reports the write as held, no read returns it, and when it returned, one of the replicas that answered it held a write that was
 //! complete before this one began. A write that lost to an overlapping one, or that no replica answered, does not count.
 
 use super::{
@@ -76,6 +76,13 @@ impl Metric for NeverWinningWrites {
                 for version in lacking(&stored.versions, seen.holdings.before()) {
                     self.won.touch(stored.at, seen.memory, version);
                     self.unheld.remove(&version);
+                }
+            }
+            // A write that only a hint has held can be read there, and be replaced before it reaches a replica.
+            Event::Returned(read) if read.kind == OperationKind::Get => {
+                for version in &read.versions {
+                    self.won.touch(read.returned, seen.memory, *version);
+                    self.unheld.remove(version);
                 }
             }
             _ => {
