@@ -6,7 +6,7 @@ use super::run::{GoalInTwoRuns, SimulatedRun, at_least, at_most};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, EventGap, OperationKind};
+use tidemark_core::event::{Event, EventGap, Operation, OperationKind};
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_metrics::definition::{FigureDefinition, Law, STATISTICS, Statistic, Subject};
@@ -97,10 +97,20 @@ fn is_clear_miss(run: &SimulatedRun, figure: &FigureDefinition<'_>, limit_ms: f6
     let own = run.operations().filter(|operation| {
         operation.purpose.is_measured() && (operation.kind == OperationKind::Get) == is_of_reads
     });
-    let are_slow =
-        Vec::from_iter(own.map(|operation| {
-            (operation.returned - operation.intended).as_secs_f64() * 1e3 > limit_ms
-        }));
+    // Requests that are slow without a stall say nothing about this law.
+    let stalls = Vec::from_iter(run.events.iter().filter_map(|event| match event {
+        Event::Fault(stall) => Some(stall),
+        _ => None,
+    }));
+    let meets_stall = |operation: &Operation| {
+        stalls
+            .iter()
+            .any(|stall| stall.from <= operation.returned && operation.intended <= stall.until)
+    };
+    let are_slow = Vec::from_iter(own.map(|operation| {
+        (operation.returned - operation.intended).as_secs_f64() * 1e3 > limit_ms
+            && meets_stall(operation)
+    }));
     let slow = are_slow.iter().filter(|is_slow| **is_slow).count();
     slow as f64 > 1.25 * (1.0 - percentile) * are_slow.len() as f64 + 3.0
 }
