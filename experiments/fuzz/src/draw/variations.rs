@@ -129,7 +129,8 @@ pub(crate) fn add_weights(rng: &mut RandomChoices, table: &mut Value, plan: &Pla
 /// In some plans, lets clients ask random replicas, or keep their first list of nodes although the members change. Returns true if it changed
 /// the plan.
 pub(crate) fn vary_clients(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
-    if plan.cluster.gateways > 0 {
+    // The plan for a user's protocol already has the route that tests it best.
+    if plan.cluster.gateways > 0 || plan.replication.is_protocol() {
         return false;
     }
     let asks_random_replicas = plan.client.move_after.is_none() && rng.with_probability(0.15);
@@ -173,6 +174,10 @@ pub(crate) fn vary_reads(rng: &mut RandomChoices, table: &mut Value, plan: &Plan
 
 /// In some plans, lets nodes take time to start again, or deliver their hints only in rounds.
 pub(crate) fn delay_recovery(rng: &mut RandomChoices, table: &mut Value, plan: &Plan) -> bool {
+    // A search for the mistakes of a user's protocol gains nothing from nodes that are down for longer.
+    if plan.replication.is_protocol() {
+        return false;
+    }
     let before = table.clone();
     // The checks at the end need a cluster that has recovered.
     let short_time = |rng: &mut RandomChoices| time_text(plan.settle.0 / rng.one_of(&[20, 200]));
