@@ -19,6 +19,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
+use tidemark_verdict::{MissingObservations, ObservationKind, ReasonKind};
 
 /// Follows membership changes, and counts the copies of keys that each of them moves.
 #[derive(Default)]
@@ -30,6 +31,11 @@ pub(crate) struct MembershipChanges {
     /// What each change moved, by the time at which the change began.
     moved: BTreeMap<Duration, MovedKeys>,
     unplanned: Vec<UnplannedChange>,
+    /// The number of the newest configuration that any node has adopted.
+    newest_config: u64,
+    /// True if a change was under way whose beginning the history lacks.
+    has_unseen_beginning: bool,
+    has_gap: bool,
 }
 
 /// The replication factor and the members before any change, as inferred from where keys were stored.
@@ -88,8 +94,12 @@ impl Metric for MembershipChanges {
                 });
             }
             Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::MembersChanged => {
+                let is_step = upkeep.count > self.newest_config && !is_at_rest(upkeep);
+                self.has_unseen_beginning |= is_step && self.under_way(seen, upkeep.at).is_none();
+                self.newest_config = self.newest_config.max(upkeep.count);
                 self.on_adoption(upkeep);
             }
+            Event::Gap(_) => self.has_gap = true,
             Event::Stored(stored) if let Some((key, _)) = seen.holdings.current() => {
                 let at = stored.at;
                 let first_stored = *grown(&mut self.first_stored, key).get_or_insert(at);
@@ -166,6 +176,16 @@ impl Metric for MembershipChanges {
             }
         };
         self.changes(run).into_iter().map(change).collect()
+    }
+
+    fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
+        let missing = MissingObservations::uncounted(
+            ObservationKind::MembershipChange,
+            "a gap in the history, as from a killed node, hides when a membership change began",
+            "use --backend sim",
+        );
+        let is_missing = self.has_gap && self.has_unseen_beginning;
+        Vec::from_iter(is_missing.then(|| missing.because(ReasonKind::MissingEvents)))
     }
 }
 

@@ -72,6 +72,7 @@ impl RunObserver {
                 self.convergence.missing(run),
                 self.detection.missing(run),
                 self.lifecycle.missing(run),
+                self.members.missing(run),
                 self.remote_visible.missing(run),
             ]
             .concat(),
