@@ -1,7 +1,7 @@
 //! Machine faults in the simulated world.
 
 use super::event::SimEvent;
-use super::machine::{Machine, MessageOrigin, QueuedInput, operation_of};
+use super::machine::{Machine, MessageOrigin, QueuedInput, operation_of, stops_process};
 use super::world::World;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -239,14 +239,6 @@ impl World {
             change,
         });
     }
-}
-
-/// True if a fault with this effect kills or pauses the node's process.
-pub(super) fn stops_process(effect: FaultEffect) -> bool {
-    matches!(
-        effect,
-        FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Pause
-    )
 }
 
 /// The incident of a fault that has left out the `spared` nodes; `None` means that it had no effect at all.

@@ -457,3 +457,11 @@ fn seed_for(config: &Config, id: NodeId, purpose: &str) -> LaneSeed {
 const NEVER_FAILS: &str = "a simulated engine cannot fail";
 /// The time on every wall clock at the start of a simulated run: 2026-01-01 UTC.
 pub(super) const EPOCH: Timestamp = Timestamp(1_767_225_600_000_000_000);
+
+/// True if a fault with this effect kills or pauses the node's process.
+pub(super) fn stops_process(effect: FaultEffect) -> bool {
+    matches!(
+        effect,
+        FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Pause
+    )
+}
