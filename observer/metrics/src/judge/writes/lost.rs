@@ -33,10 +33,19 @@ impl KeyWrites {
         }
     }
 
+    fn is_delete(&self, index: u32) -> bool {
+        self.get(index)
+            .is_some_and(|write| write.kind == OperationKind::Delete)
+    }
+
     /// For a store that keeps one value: a write is lost if it began after every held version had finished.
     fn lost_values(&self, held: &AnswerVersions<'_>) -> Losses {
         let held_ends = self.answer_ends(held);
         let newer = self.newer_than_answer(Moment::NEVER, &held_ends);
+        // A delete changes nothing if the store holds only tombstones. Once those are collected, no node could even show that it lacks it.
+        let is_deleted =
+            !held.versions.is_empty() && held.versions.iter().all(|index| self.is_delete(*index));
+        let newer = newer.filter(|write| !(is_deleted && write.kind == OperationKind::Delete));
         let lost = newer.map(|write| LostWrite {
             write: write.id,
             begun: write.begun,
@@ -72,15 +81,18 @@ impl KeyWrites {
             writes.any(follows_delete)
         };
 
-        // A delete that replaced only tombstones changes nothing. Once those are collected, no node could even show that it lacks the delete.
+        // A delete changes nothing if it replaced only tombstones, and values that the store has replaced anyway. Once repair has removed
+        // those, no node could even show that it lacks the delete.
+        let is_replaced = |index: u32| {
+            let others = held.versions.iter().filter(|other| **other != index);
+            others
+                .filter_map(|other| self.get(*other))
+                .any(|other| other.ancestors.contains(index))
+        };
         let has_removed_value = |delete: &Write| {
-            let mut replaced = held
-                .versions
-                .iter()
-                .filter(|index| delete.ancestors.contains(**index));
-            replaced.any(|index| {
-                self.get(*index)
-                    .is_none_or(|write| write.kind != OperationKind::Delete)
+            let mut versions = held.versions.iter().copied();
+            versions.any(|index| {
+                delete.ancestors.contains(index) && !self.is_delete(index) && !is_replaced(index)
             })
         };
 
