@@ -86,6 +86,11 @@ impl WaitingHints {
             .map(|index| hints.swap_remove(index).writes)
             .unwrap_or_default();
 
+        // What an update has replaced is known only once it has returned. So the hint's previous write decides which ones are gone.
+        if let Some(&previous) = writes.last() {
+            writes.retain(|write| *write == previous || !judge.brings(previous, *write));
+        }
+
         // A hint that is passed on is reported under its latest write, but brings all the others along.
         let passed_on = hints
             .iter()
@@ -94,7 +99,7 @@ impl WaitingHints {
         writes.extend(brought.copied());
         writes.sort_unstable();
         writes.dedup();
-        writes.retain(|write| !judge.brings(kept.operation, *write));
+        writes.retain(|write| *write != kept.operation);
         writes.push(kept.operation);
         hints.push(Hint {
             keeper: kept.node,
