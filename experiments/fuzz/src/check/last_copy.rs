@@ -210,17 +210,14 @@ impl WriteTrail<'_> {
             .is_some_and(|at| at <= time)
     }
 
-    /// True if a node stored something under the name of the write before the write began. A flipped bit in an earlier call has then given
-    /// that call this name, and a log takes the write for a retry of it.
+    /// True if a node stored something under the name of the write before the write began, or under another key. A flipped bit has then
+    /// given another call this name, and a log takes the write for a retry of it.
     fn has_lost_its_name(&self) -> bool {
-        let mut earlier = self
-            .trial
-            .events
-            .iter()
-            .take_while(|event| event.at() < self.write.invoked);
-        earlier.any(
-            |event| matches!(event, Event::Stored(stored) if stored.operation == self.write.id),
-        )
+        let write = self.write;
+        self.trial.events.iter().any(|event| {
+            matches!(event, Event::Stored(stored)
+                if stored.operation == write.id && (stored.at < write.invoked || stored.key != write.key))
+        })
     }
 
     fn is_after_run(&self, time: Duration) -> bool {
