@@ -166,7 +166,11 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
         // Several back-ends, or a prediction, make a sweep that compares them.
         _ => {
             let asked = (request.cell.as_deref(), request.seed);
-            let sweep = draft.beside(&carriers, asked)?;
+            let mut sweep = draft.beside(&carriers, asked)?;
+            // A single cell runs with one seed, unless the command asks for several.
+            if request.cell.is_some() && request.has_seeds() {
+                sweep.seeds = draft.beside(&carriers, (None, None))?.seeds;
+            }
             return checked_sweep(sweep, request.backends.clone());
         }
     };
