@@ -24,7 +24,18 @@ from http.client import HTTPConnection, HTTPMessage
 from select import select
 from typing import Any, NoReturn, TypeVar
 
-__all__ = ["Node", "Read", "Refused", "Response", "http", "nodes", "serve", "until"]
+__all__ = [
+    "Node",
+    "Read",
+    "Refused",
+    "Response",
+    "TimedOut",
+    "Unreachable",
+    "http",
+    "nodes",
+    "serve",
+    "until",
+]
 
 T = TypeVar("T")
 
@@ -55,6 +66,14 @@ class Read:
 
 class Refused(Exception):
     """Says that a write surely had no effect. After any other exception, it may have."""
+
+
+class Unreachable(Exception):
+    """Says that there is no connection to the node, so that a client can fail over."""
+
+
+class TimedOut(Exception):
+    """Says that the node gave up waiting for others, so that a client stays with it."""
 
 
 Found = Read | Collection[str | bytes] | str | bytes | None
@@ -144,6 +163,10 @@ def serve(
             said = {"outcome": "ok", **carry_out(request)}
         except Refused as error:
             said = {"outcome": "failed", "error": str(error)}
+        except Unreachable as error:
+            said = {"outcome": "unreachable", "error": str(error)}
+        except TimedOut as error:
+            said = {"outcome": "timeout", "error": str(error)}
         except (*_MISTAKES, SystemExit):
             traceback.print_exc()
             os._exit(1)

@@ -99,7 +99,12 @@ struct ProgramReply {
 #[serde(rename_all = "kebab-case")]
 enum Outcome {
     Ok,
+    /// The node has answered, and the request had no effect.
     Failed,
+    /// The node has answered that it gave up waiting for others. A write may still take effect.
+    Timeout,
+    /// The program has no connection to the node.
+    Unreachable,
     Unknown,
 }
 
@@ -227,7 +232,9 @@ impl ClientProgram {
         let code = match answer.outcome {
             Outcome::Ok => return Ok(answer),
             Outcome::Failed => StatusCode::FailedPrecondition,
-            Outcome::Unknown => StatusCode::Unavailable,
+            Outcome::Timeout => StatusCode::DeadlineExceeded,
+            // A client fails over after this code. If the program does not know what went wrong, its node may be gone too.
+            Outcome::Unreachable | Outcome::Unknown => StatusCode::Unavailable,
         };
         let error = answer
             .error
