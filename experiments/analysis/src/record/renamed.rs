@@ -58,10 +58,11 @@ fn follow_dynamo(manifest: &mut Manifest) {
 }
 
 /// The settings that give the preset `systems/cassandra` the behaviour that it had in results of format 4.
-const FORMER_CASSANDRA: [&str; 10] = [
+const FORMER_CASSANDRA: [&str; 11] = [
     "client.route=sticky",
     "client.failover=false",
     "client.timeout=3s",
+    "duration=20s",
     "settle=3s",
     "selection.kind=fixed",
     "replication.read_timeout=0s",
