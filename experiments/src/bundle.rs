@@ -72,6 +72,8 @@ const PLANS: &[(&str, &str)] = plans![
     "garage-model",
     "couchdb",
     "mongodb",
+    "cassandra",
+    "cassandra-model",
     "maelstrom",
     "anomalies/tombstone-resurrection",
     "anomalies/reused-history",

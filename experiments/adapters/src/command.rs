@@ -15,8 +15,8 @@ use tidemark_core::span::Span;
 use tidemark_replica::request::{ReadQuorumOptions, Reply, Request, RequestKind};
 use tidemark_store_interface::scheme::{NO_PROTOCOL, dialects};
 use tidemark_store_interface::system::{
-    Build, Capabilities, ClientCommand, ForeignNodes, ForeignStore, ForeignSystem, Hosting,
-    NodeList, ServerSlot, SharedPort, Template, settings_of,
+    Build, Capabilities, ClientCommand, ClusterShape, ForeignNodes, ForeignStore, ForeignSystem,
+    Hosting, NodeList, ServerSlot, SharedPort, Template, settings_of,
 };
 use tidemark_store_interface::{BoxFuture, Store};
 use tokio::time::sleep;
@@ -228,7 +228,7 @@ impl ForeignSystem for CommandOptions {
         }
     }
 
-    fn check(&self) -> Result<(), OptionError> {
+    fn check(&self, _: &ClusterShape) -> Result<(), OptionError> {
         let refuse = |option: String, reason: &str| {
             Err(OptionError::of(&option, format!("{option} {reason}")))
         };
@@ -292,6 +292,7 @@ impl ForeignSystem for CommandOptions {
             needs_namespaces: self.port.is_some() || !self.ports.is_empty(),
             client: self.speaks.is_none().then_some(client),
             ready_within: self.ready_within.0,
+            ..Hosting::default()
         }
     }
 }

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::Path;
 use tidemark_core::registry::{Entry, parse, resolve, schema};
 use tidemark_core::span::Span;
-use tidemark_store_interface::system::{Build, ModelPreset, ServerSlot};
+use tidemark_store_interface::system::{Build, ClusterShape, ModelPreset, ServerSlot};
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
@@ -86,8 +86,8 @@ impl ScriptedStore for CouchdbOptions {
         ])
     }
 
-    fn model(&self, nodes: u16, _: Span) -> Option<ModelPreset> {
-        let n = nodes.min(3);
+    fn model(&self, cluster: &ClusterShape, _: Span) -> Option<ModelPreset> {
+        let n = cluster.nodes.min(3);
         // A read of all leaves waits for a second answer even with r = 1 (fabric_doc_open_revs.erl).
         let r = self.r.max(2).min(n);
         let w = self.w.min(n);
@@ -96,10 +96,8 @@ impl ScriptedStore for CouchdbOptions {
             format!("preferred_reads={r}"),
             format!("preferred_writes={w}"),
         ];
-        Some(ModelPreset {
-            preset: "models/couchdb",
-            changes: changes.map(|change| format!("replication.{change}")).into(),
-        })
+        let changes = changes.map(|change| format!("replication.{change}"));
+        Some(ModelPreset::new("models/couchdb", changes.into()))
     }
 }
 

@@ -11,7 +11,7 @@ use std::fs;
 use std::path::Path;
 use tidemark_core::registry::{Entry, parse, resolve, schema};
 use tidemark_core::span::Span;
-use tidemark_store_interface::system::{Build, ModelPreset, ServerSlot};
+use tidemark_store_interface::system::{Build, ClusterShape, ModelPreset, ServerSlot};
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -75,8 +75,8 @@ impl ScriptedStore for GarageOptions {
         Ok(vec![program, "-c".to_owned(), file, "server".to_owned()])
     }
 
-    fn model(&self, nodes: u16, timeout: Span) -> Option<ModelPreset> {
-        let n = usize::from(nodes).min(REPLICAS);
+    fn model(&self, cluster: &ClusterShape, timeout: Span) -> Option<ModelPreset> {
+        let n = usize::from(cluster.nodes).min(REPLICAS);
         // As in rpc/replication_mode.rs.
         let (r, w) = match self.mode {
             ConsistencyMode::Consistent => (n.div_ceil(2), n + 1 - n.div_ceil(2)),
@@ -89,10 +89,8 @@ impl ScriptedStore for GarageOptions {
             format!("w={w}"),
             format!("timeout={timeout}"),
         ];
-        self.config.is_empty().then(|| ModelPreset {
-            preset: "models/garage",
-            changes: changes.map(|change| format!("replication.{change}")).into(),
-        })
+        let changes = changes.map(|change| format!("replication.{change}"));
+        (self.config.is_empty()).then(|| ModelPreset::new("models/garage", changes.into()))
     }
 }
 

@@ -1,9 +1,10 @@
-//! Adapters for other stores: Redis, etcd, Postgres, MySQL, Garage, CouchDB, MongoDB, and any server that a command starts.
+//! Adapters for other stores: Redis, etcd, Postgres, MySQL, Garage, CouchDB, MongoDB, Cassandra, and any server that a command starts.
 //!
 //! It knows nothing of plans, runs or figures, and only the crate `tidemark` depends on it.
 //!
 //! Begin with [`ENTRIES`]. A new store is a file here, and an entry in the lists below.
 
+mod cassandra;
 mod command;
 mod couchdb;
 mod etcd;
@@ -29,6 +30,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
     garage::ENTRY,
     couchdb::ENTRY,
     mongodb::ENTRY,
+    cassandra::ENTRY,
     maelstrom::ENTRY,
     command::ENTRY,
 ];

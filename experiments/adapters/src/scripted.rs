@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tidemark_core::id::NodeId;
+use tidemark_core::registry::OptionError;
 use tidemark_core::span::Span;
+use tidemark_core::topology::Place;
 use tidemark_store_interface::scheme::NO_PROTOCOL;
 use tidemark_store_interface::system::{
-    Capabilities, ForeignNodes, ForeignStore, ForeignSystem, Hosting, ModelPreset, ServerSlot,
-    SharedPort, installed, installed_by_script,
+    Capabilities, ClusterShape, ForeignNodes, ForeignStore, ForeignSystem, Hosting, ModelPreset,
+    ServerSlot, SharedPort, installed, installed_by_script,
 };
 use tidemark_store_interface::{BoxFuture, Store};
 
@@ -36,8 +38,28 @@ pub(crate) trait ScriptedStore: Send + serde::Serialize + 'static {
         Capabilities::default()
     }
 
+    /// Changes the `usual` hosting of scripted stores where this store differs.
+    fn hosting(&self, usual: Hosting) -> Hosting {
+        usual
+    }
+
+    /// See [`ForeignSystem::check`].
+    fn check(&self, _cluster: &ClusterShape) -> Result<(), OptionError> {
+        Ok(())
+    }
+
+    /// See [`ForeignSystem::place`].
+    fn place(&self, _slot: &ServerSlot, _place: Place<'_>) -> anyhow::Result<()> {
+        Ok(())
+    }
+
+    /// See [`ForeignSystem::description`].
+    fn description(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The plan with which the simulator models the store, if there is one. See [`ForeignSystem::model`].
-    fn model(&self, _nodes: u16, _timeout: Span) -> Option<ModelPreset> {
+    fn model(&self, _cluster: &ClusterShape, _timeout: Span) -> Option<ModelPreset> {
         None
     }
 }
@@ -93,14 +115,27 @@ impl<S: ScriptedStore> ForeignSystem for ScriptedSystem<S> {
         let mut options = serde_json::to_value(&self.0).unwrap_or_default();
         let program = installed(&[S::PROGRAM], self.folders());
         options["program"] = program.map_or(Value::Null, |path| path.display().to_string().into());
-        Hosting::scripted(S::NAME, S::PORT, (S::CLIENT, options), S::HAS_SIBLINGS)
+        let usual = Hosting::scripted(S::NAME, S::PORT, (S::CLIENT, options), S::HAS_SIBLINGS);
+        self.0.hosting(usual)
     }
 
     fn capabilities(&self) -> Capabilities {
         self.0.capabilities()
     }
 
-    fn model(&self, nodes: u16, timeout: Span) -> Option<ModelPreset> {
-        self.0.model(nodes, timeout)
+    fn check(&self, cluster: &ClusterShape) -> Result<(), OptionError> {
+        self.0.check(cluster)
+    }
+
+    fn place(&self, slot: &ServerSlot, place: Place<'_>) -> anyhow::Result<()> {
+        self.0.place(slot, place)
+    }
+
+    fn description(&self) -> Vec<String> {
+        self.0.description()
+    }
+
+    fn model(&self, cluster: &ClusterShape, timeout: Span) -> Option<ModelPreset> {
+        self.0.model(cluster, timeout)
     }
 }

@@ -2,9 +2,13 @@
 
 use crate::ring::ideal::IdealRing;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 use tidemark_core::event::{DetailLevel, FaultSpan};
 use tidemark_core::id::NodeId;
-use tidemark_metrics::cause::{ClusterLayout, IdealMove, LinkLookup, QuorumSizes, ReplicaLookup};
+use tidemark_harness::run_dir::RunDir;
+use tidemark_metrics::cause::{
+    ClusterLayout, IdealMove, LinkLookup, QuorumSizes, ReplicaLookup, ServerStart,
+};
 use tidemark_metrics::collections::Collection;
 use tidemark_metrics::measured::StoreTraits;
 use tidemark_network::Network;
@@ -72,9 +76,28 @@ pub fn layout(plan: &Plan) -> ClusterLayout {
         ideal_move: IdealRing::of(plan)
             .map(|ring| -> IdealMove { Arc::new(move |before, after| ring.moved(before, after)) }),
         start_wait: plan.sim.start_wait.unwrap_or_default().0,
+        server_starts: Vec::new(),
         only_faults_lose_requests: is_own && only_delays,
         records_faulty_messages: plan.events >= DetailLevel::Faults,
     }
+}
+
+/// Like [`layout`], with what the run in `folder` has measured of its servers' restarts.
+pub fn layout_of_run(plan: &Plan, folder: &RunDir) -> anyhow::Result<ClusterLayout> {
+    let mut layout = layout(plan);
+    for restart in folder.restarts()? {
+        let from = Duration::try_from_secs_f64(restart.at_s)?;
+        let took = restart
+            .took_s
+            .map(Duration::try_from_secs_f64)
+            .transpose()?;
+        layout.server_starts.push(ServerStart {
+            node: restart.node,
+            from,
+            until: took.map(|took| from.saturating_add(took)),
+        });
+    }
+    Ok(layout)
 }
 
 /// True if the store may move a key to other replicas on its own: by reassigning or splitting partitions, or by removing failed nodes.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tidemark_core::clock::Clock;
@@ -78,6 +78,8 @@ pub struct Progress {
     elapsed_ns: AtomicU64,
     operations: AtomicU64,
     stop: Arc<AtomicBool>,
+    /// What the start of the run's servers is waiting for; `None` before and after the start.
+    start_step: Mutex<Option<String>>,
 }
 
 impl Progress {
@@ -94,6 +96,20 @@ impl Progress {
     pub fn reach(&self, elapsed: Duration) {
         self.elapsed_ns
             .store(nanoseconds(elapsed), Ordering::Relaxed);
+    }
+
+    /// Records what the start of the run's servers is waiting for, or with `None` that it is over.
+    pub fn set_start_step(&self, step: Option<String>) {
+        *self
+            .start_step
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = step;
+    }
+
+    /// What the start of the run's servers is waiting for; `None` unless they are starting.
+    pub fn start_step(&self) -> Option<String> {
+        let step = self.start_step.lock();
+        step.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Counts an operation that has returned.

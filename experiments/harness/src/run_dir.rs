@@ -15,6 +15,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use tidemark_console::limited::{MAX_RESULT_BYTES, read_at_most};
 use tidemark_core::event::DetailLevel;
+use tidemark_core::id::NodeId;
 use tidemark_history::manifest::Manifest;
 use tidemark_history::{CLOCKS, Correction, FILES};
 use tidemark_metrics::oracle::Oracle;
@@ -92,6 +93,30 @@ impl RunDir {
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Saves how long the restarts of another store's servers took. Writes no file if there were none.
+    pub fn write_restarts(&self, restarts: Vec<ServerRestart>) -> anyhow::Result<()> {
+        if restarts.is_empty() {
+            return Ok(());
+        }
+        let format = RESTARTS_FORMAT;
+        self.write_json(RESTARTS, &RestartsFile { format, restarts })
+    }
+
+    /// The restarts that [`Self::write_restarts`] saved, in their order.
+    pub fn restarts(&self) -> anyhow::Result<Vec<ServerRestart>> {
+        let path = self.path.join(RESTARTS);
+        if !path.exists() {
+            return Ok(Vec::new());
+        }
+        let RestartsFile { format, restarts } = self.read_json(RESTARTS)?;
+        anyhow::ensure!(
+            format <= RESTARTS_FORMAT,
+            "{} has format {format}, which needs a newer Tidemark",
+            path.display()
+        );
+        Ok(restarts)
     }
 
     /// The number of operations written so far.
@@ -202,6 +227,23 @@ impl RunDir {
     }
 }
 
+/// A restart of a server of another store.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ServerRestart {
+    pub node: NodeId,
+    /// When the server's process began.
+    pub at_s: f64,
+    /// The time from then until it accepted a connection; `None` if it was killed, or the run ended, before that.
+    pub took_s: Option<f64>,
+}
+
+/// The contents of `restarts.json`.
+#[derive(Serialize, Deserialize)]
+struct RestartsFile {
+    format: u32,
+    restarts: Vec<ServerRestart>,
+}
+
 /// Calls `open` with the file name of each table of a history, and returns the results in that order.
 fn open_tables<T>(
     open: impl FnMut(&&str) -> anyhow::Result<T>,
@@ -216,5 +258,7 @@ pub const INCIDENTS: &str = "incidents.json";
 /// The file that lists the servers that did not answer after a restart, each with the time of that restart in seconds.
 pub const HANGS: &str = "hangs.json";
 const NOTES: &str = "notes.json";
+const RESTARTS: &str = "restarts.json";
+const RESTARTS_FORMAT: u32 = 1;
 /// The table of the history that has one row for each operation.
 const OPERATIONS_TABLE: &str = FILES[0];

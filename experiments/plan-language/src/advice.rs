@@ -72,6 +72,26 @@ fn setting_warnings(plan: &Plan) -> impl Iterator<Item = String> {
         .into_iter()
         .chain(planned_imbalance(plan))
         .chain(unknown_hosts_warning(plan))
+        .chain(unknown_replicas_warning(plan))
+        .chain(unhonoured_warning(plan))
+}
+
+/// Warns if clients choose nodes by key, although the store is not Tidemark's own and so places its keys in its own way.
+fn unknown_replicas_warning(plan: &Plan) -> Option<String> {
+    (plan.system.kind != OWN && plan.client.route.is_by_key()).then(|| {
+        format!(
+            "Tidemark cannot tell where {} keeps a key, so this client.route follows Tidemark's own ring, and may ask nodes that are no \
+             replicas of the key. The routes \"sticky\", \"random\" and \"round-robin\" do not depend on that.",
+            plan.system.kind
+        )
+    })
+}
+
+/// Names the settings of a real store that its model ignores.
+fn unhonoured_warning(plan: &Plan) -> Option<String> {
+    let settings = plan.sim.unhonoured.join(", ");
+    (!settings.is_empty())
+        .then(|| format!("The model ignores {settings}. Only the real servers show the effect."))
 }
 
 /// Warns if clients choose nodes by key, although a log gives keys other hosts without a change of the members.

@@ -11,7 +11,7 @@ use tidemark_console::diagnostic::error::PlanError;
 use tidemark_core::event::DetailLevel;
 use tidemark_core::registry::OptionError;
 use tidemark_store_interface::system::{
-    Capabilities, ForeignNodes, ForeignSystem, Hosting, OWN, build,
+    Capabilities, ClusterShape, ForeignNodes, ForeignSystem, Hosting, OWN, build,
 };
 
 impl Plan {
@@ -49,7 +49,7 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         ForeignNodes::Servers(system) => Some(system),
         ForeignNodes::Programs(_) => None,
     };
-    let option_mistake = system.and_then(|system| system.check().err());
+    let option_mistake = system.and_then(|system| system.check(&cluster_shape(plan)).err());
     errors.extend(option_mistake.map(|error| option_error(&at("system"), &error)));
     let unfit = unsupported_workload(
         plan,
@@ -276,6 +276,14 @@ pub(crate) fn servers(plan: &Plan) -> Option<Box<dyn ForeignSystem>> {
     match build(&plan.system).ok()??.nodes {
         ForeignNodes::Servers(system) => Some(system),
         ForeignNodes::Programs(_) => None,
+    }
+}
+
+/// What an adapter needs to know of the plan's `[cluster]`.
+pub(crate) fn cluster_shape(plan: &Plan) -> ClusterShape {
+    ClusterShape {
+        nodes: plan.cluster.nodes,
+        topology: plan.topology(),
     }
 }
 

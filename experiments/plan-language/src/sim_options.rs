@@ -69,6 +69,10 @@ pub struct SimOptions {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("x-fuzz" = false))]
     pub bulk_load: bool,
+    /// Filled in automatically with the settings of a real store that its model ignores.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub unhonoured: Vec<String>,
 }
 
 impl SimOptions {
@@ -122,6 +126,7 @@ impl Default for SimOptions {
             start_wait: None,
             draw_by_time: false,
             bulk_load: false,
+            unhonoured: Vec::new(),
         }
     }
 }

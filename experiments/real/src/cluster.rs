@@ -8,6 +8,8 @@ mod fault_log;
 mod foreign;
 mod links;
 mod machines;
+mod requirements;
+mod restarts;
 mod server_faults;
 mod shutdown;
 mod wiring;
@@ -17,6 +19,7 @@ use crate::node_addresses::LinkAddresses;
 use commands::{PendingUndo, RunningCommand};
 use fault_log::FaultLog;
 use foreign::ForeignServers;
+use restarts::Restarts;
 use server_faults::{FileDamage, TotalPowerLoss};
 use tokio::net::TcpSocket;
 use wiring::NetworkBackend;
@@ -64,6 +67,8 @@ pub struct Cluster {
     total_losses: Vec<TotalPowerLoss>,
     /// When each member was last restarted.
     restarts: BTreeMap<NodeId, Duration>,
+    /// How long the restarts of foreign servers took.
+    server_restarts: Restarts,
     pub(crate) faults: FaultLog,
     /// The external programs that act as the clients; `None` if Tidemark's built-in clients talk to the store.
     clients: Option<Arc<ClientPrograms>>,
@@ -158,6 +163,7 @@ impl Cluster {
             damage: Vec::new(),
             total_losses: Vec::new(),
             restarts: BTreeMap::new(),
+            server_restarts: Restarts::default(),
             faults: FaultLog::default(),
             clients: None,
             wiring,

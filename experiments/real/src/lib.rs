@@ -131,6 +131,7 @@ fn run_at(
         if !incidents.is_empty() {
             folder.write_json(INCIDENTS, &incidents)?;
         }
+        folder.write_restarts(cluster.server_restarts())?;
         folder.write_notes(&cluster.notes())?;
         ended.and_then(|ended| cluster.check_clients().map(|()| ended))
     });

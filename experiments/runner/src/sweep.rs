@@ -218,7 +218,10 @@ pub(crate) fn carry_out_some(
                     (bar.elapsed()).saturating_sub(*real_began.get().unwrap_or(&Duration::ZERO));
                 let left = time_left(done, (simulated.len(), real.len()), spent);
                 let (_, operations) = progress.read();
-                bar.set_message(format!("{left} · {operations} operations"));
+                let start_step = progress.start_step();
+                let starting = start_step.map(|step| format!(" · starting: {step}"));
+                let starting = starting.unwrap_or_default();
+                bar.set_message(format!("{left} · {operations} operations{starting}"));
                 // Without a terminal, such as in CI, lines take the bar's place.
                 if bar.is_hidden() && bar.elapsed() >= next_line {
                     next_line += LINE_EVERY;

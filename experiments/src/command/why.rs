@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use tidemark_analysis::layout::layout;
+use tidemark_analysis::layout::layout_of_run;
 use tidemark_analysis::name::{read, short, shortened};
 use tidemark_analysis::record::replay::Replay;
 use tidemark_analysis::record::{ClusterRecord, RunFolder, SweepFolder, choose_result};
@@ -132,7 +132,7 @@ pub(super) fn explain(run: &Path, operation: Option<StorySubject>) -> anyhow::Re
         operation,
         plan.view(),
         plan.time_scale,
-        &layout(plan),
+        &layout_of_run(plan, &folder).class(ErrorClass::File)?,
         events,
     )
     .class(ErrorClass::File)?;

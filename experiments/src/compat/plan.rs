@@ -91,6 +91,7 @@ released_struct! {
     drops {
         start_time: None,
         start_wait: None,
+        unhonoured: Vec::new(),
     }
     refuses {
         draw_by_time: false,

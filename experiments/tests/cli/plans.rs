@@ -585,7 +585,7 @@ fn good(plan: &str, sets: &[&str]) -> Plan {
 fn backend_of(plan: &str) -> &'static str {
     match plan.split('-').next() {
         Some("redis" | "etcd" | "postgres" | "mysql") => "real",
-        Some("garage" | "couchdb" | "mongodb") => "namespaces",
+        Some("garage" | "couchdb" | "mongodb" | "cassandra") => "namespaces",
         _ => "sim",
     }
 }

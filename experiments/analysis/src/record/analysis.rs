@@ -4,7 +4,7 @@ use super::RunFolder;
 use super::replay::{Replay, RunEvents};
 use super::simulated::OnlineResults;
 use super::verdict::with_pending_promises;
-use crate::layout::{collections, layout, store_traits};
+use crate::layout::{collections, layout_of_run, store_traits};
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
 use anyhow::Context as _;
@@ -185,7 +185,7 @@ impl RunFolder {
                 && !plan.client.is_closed_loop()
                 && record.backend == "sim",
             store: Some(store_traits(&record.plan)),
-            layout: layout(&record.plan),
+            layout: layout_of_run(&record.plan, self)?,
             selection: None,
             windows,
             load_start: trace_span

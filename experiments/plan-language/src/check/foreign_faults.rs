@@ -109,9 +109,13 @@ fn machine_fault_mistake(
             ),
         )),
         FaultKind::Command(command) => command_mistake(command, &system.template()),
+        FaultKind::Wipe(_) => {
+            let obstacle = system.hosting().wipe_obstacle?;
+            let reason = format!("is not supported for {name}: {obstacle}; choose crash");
+            Some((".wipe".to_owned(), reason))
+        }
         FaultKind::Crash(_)
         | FaultKind::PowerLoss(_)
-        | FaultKind::Wipe(_)
         | FaultKind::Pause(_)
         | FaultKind::Clock(_)
         | FaultKind::SlowSync(_)

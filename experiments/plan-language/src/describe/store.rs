@@ -1,6 +1,7 @@
 //! Describes a plan's store by what its strategies do with their options.
 
 use crate::faults::machine::FaultKind;
+use crate::foreign::servers;
 use crate::{Fault, Plan, SimOptions};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +44,7 @@ pub fn store(plan: &Plan) -> Vec<String> {
         parts.extend(service_times(&plan.sim));
         parts.extend(start_time(plan));
     }
+    parts.extend(servers(plan).iter().flat_map(|system| system.description()));
     parts
 }
 

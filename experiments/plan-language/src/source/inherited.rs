@@ -1,4 +1,4 @@
-//! Lets a plan that extends `systems/cassandra` use settings which some of that preset's own settings rule out.
+//! Lets a plan use settings which some of the settings that it inherits, such as those of `systems/cassandra`, rule out.
 
 use crate::client::RoutingPolicy;
 use crate::errors::at;
@@ -13,6 +13,28 @@ use toml::Value as Toml;
 pub(crate) fn drop_conflicts(layers: &mut Layers, is_stored: bool) {
     keep_clients_sticky_if_needed(layers, is_stored);
     drop_idle_snitch(layers, is_stored);
+    shrink_unused_quorums(layers);
+}
+
+/// Lowers an inherited N, R and W to the number of nodes, if the plan runs another store. That store ignores them, so they must not rule
+/// out a small cluster.
+fn shrink_unused_quorums(layers: &mut Layers) {
+    let setting = |table: &str, key: &str| layers.table.get(table)?.get(key);
+    let is_foreign = setting("system", "kind").is_some_and(|kind| kind.as_str() != Some(OWN));
+    let nodes = setting("cluster", "nodes").and_then(Toml::as_integer);
+    let Some(nodes) = nodes.filter(|nodes| is_foreign && *nodes > 0) else {
+        return;
+    };
+    for key in ["n", "r", "w"] {
+        let layer = layers.layer_of(&at("replication").key(key));
+        let is_inherited = layer < layers.layer_of(&at("cluster.nodes"));
+        let replication = layers.table.get_mut("replication");
+        if let Some(Toml::Integer(count)) = replication.and_then(|table| table.get_mut(key))
+            && is_inherited
+        {
+            *count = nodes.min(*count);
+        }
+    }
 }
 
 /// Replaces an inherited route `random-replica` with `sticky`, if the plan adds gateways or `move_after`, which rule that route out. So a

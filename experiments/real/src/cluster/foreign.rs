@@ -1,6 +1,8 @@
 //! Runs the servers of a *foreign* store, such as Redis or etcd, in place of Tidemark's own nodes.
 
 use super::commands::check_programs;
+use super::requirements::{check_memory, find_server};
+use super::restarts::ServerPort;
 use super::wiring::NetworkBackend;
 use super::{Cluster, NodeLocation};
 use crate::calls::NodeClients;
@@ -24,15 +26,14 @@ use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::span::Span;
 use tidemark_harness::backend::Progress;
+use tidemark_harness::run_dir::ServerRestart;
 use tidemark_plan_language::Plan;
 use tidemark_stats::words::counted;
 use tidemark_store_interface::Store;
 use tidemark_store_interface::system::{
-    ForeignNodes, ForeignSystem, Hosting, ServerSlot, SharedPort, build, installed,
-    installed_by_script,
+    ForeignNodes, ForeignSystem, Hosting, ServerSlot, SharedPort, build,
 };
 use tokio::net::TcpSocket;
-use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 /// How to start and reach the servers of a store that is not Tidemark's own.
@@ -60,24 +61,8 @@ impl ForeignServers {
         let Some(ForeignNodes::Servers(system)) = store.map(|store| store.nodes) else {
             return Ok(None);
         };
-        let (names, package) = system.program();
-        let program = installed(&names, system.folders());
-        let missing = || {
-            let names = names.join(" or ");
-            let kind = &plan.system.kind;
-            match package {
-                "" if system.folders().contains(&installed_by_script(kind)) => {
-                    anyhow!(
-                        "{names} is not installed; put it on the PATH, or run this in Tidemark's repository: experiments/install-store {kind}"
-                    )
-                }
-                "" => anyhow!("there is no program {names}"),
-                package => anyhow!(
-                    "{names} is not installed; on Debian and Ubuntu: apt-get install {package}"
-                ),
-            }
-        };
-        let program = program.ok_or_else(missing).class(ErrorClass::Process)?;
+        let program = find_server(plan, &*system).class(ErrorClass::Process)?;
+        check_memory(plan, &system.hosting()).class(ErrorClass::Process)?;
         check_programs(plan)?;
         check_host(plan)?;
         let shared = match system.shared_port(plan.cluster.gateways > 0) {
@@ -158,6 +143,11 @@ impl Cluster {
         self.running().into_iter().filter_map(restarted).collect()
     }
 
+    /// All restarts of foreign servers, with how long each took.
+    pub(crate) fn server_restarts(&self) -> Vec<ServerRestart> {
+        self.server_restarts.all()
+    }
+
     pub(crate) fn has_client_programs(&self) -> bool {
         self.clients.is_some()
     }
@@ -209,6 +199,7 @@ impl Cluster {
         });
         self.faults
             .notes()
+            .chain(self.server_restarts.note())
             .chain(unrecognized)
             .chain(self.clients.iter().flat_map(|clients| clients.notes()))
             .collect()
@@ -302,14 +293,19 @@ impl Cluster {
                 process.order(&self.program(*id, *address)?)?;
             }
             for (id, address) in with_role() {
+                let step = format!("waiting for {id} of {} servers", addresses.len());
+                progress.set_start_step(Some(step));
                 let why = || self.not_ready_reason(*id, *address);
                 waiting.wait(self.ready(foreign, *id, *address), why)?;
             }
         }
-        match &self.clients {
-            Some(clients) => waiting.wait(clients.set_up(), || clients.awaited()),
-            None => Ok(()),
+        if let Some(clients) = &self.clients {
+            let step = "the servers are up; the client program sets the cluster up";
+            progress.set_start_step(Some(step.to_owned()));
+            waiting.wait(clients.set_up(), || clients.awaited())?;
         }
+        progress.set_start_step(None);
+        Ok(())
     }
 
     /// The error text for a server that has not become ready at `address`.
@@ -346,16 +342,14 @@ impl Cluster {
             let direct_address = self.addresses.of(id).context("it is down")?;
             return foreign.system.ready(&self.slot(id, direct_address)?).await;
         }
-        loop {
-            let connected = match self.namespace(id) {
-                Some(namespace) => namespace.dial(address).await,
-                None => TcpStream::connect(address).await,
-            };
-            if connected.is_ok() {
-                return Ok(());
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        self.server_port(id, address).until_open().await;
+        Ok(())
+    }
+
+    /// How to dial the server `id`, which listens at `address`.
+    pub(super) fn server_port(&self, id: NodeId, address: SocketAddr) -> ServerPort {
+        let namespace = self.namespace(id);
+        ServerPort { address, namespace }
     }
 
     /// The network namespace of a participant; `None` if the run uses the proxy.
@@ -383,7 +377,9 @@ impl Cluster {
             .foreign
             .as_ref()
             .context("the nodes are Tidemark's own")?;
-        foreign.orders(&self.slot(id, address)?, &self.machines[&id])
+        let slot = self.slot(id, address)?;
+        (foreign.system).place(&slot, self.plan.topology().place(id))?;
+        foreign.orders(&slot, &self.machines[&id])
     }
 
     /// The ports, the folder and the peers of the server that listens at `address`.

@@ -234,6 +234,8 @@ impl Cluster {
                 // A foreign server dials its peers as soon as it starts, so the proxy must know its process before then.
                 self.open(&opened)?;
                 process.order(&self.program(id, address)?)?;
+                let port = self.server_port(id, address);
+                (self.server_restarts).watch(id, port, at, self.clock, &self.runtime);
             } else {
                 process.order(&self.orders(id, life, conditions))?;
                 self.open(&opened)?;

@@ -131,15 +131,23 @@ impl ProgressDisplay {
         let is_over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&is_over);
         let thread = std::thread::spawn(move || {
-            let mut next_line = LINE_EVERY;
+            let mut last_line = Duration::ZERO;
             while !ended.load(Ordering::Relaxed) {
                 let (elapsed, operations) = progress.read();
                 bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
                 let now = elapsed.as_secs_f64();
                 let end = total.as_secs_f64();
-                bar.set_message(format!("{now:.1} of {end:.0} s · {operations} operations"));
-                if bar.is_hidden() && bar.elapsed() >= next_line {
-                    next_line += LINE_EVERY;
+                let start_step = progress.start_step();
+                let interval = match start_step {
+                    Some(_) => START_LINE_EVERY,
+                    None => LINE_EVERY,
+                };
+                bar.set_message(match start_step {
+                    Some(step) => format!("starting for {} s · {step}", bar.elapsed().as_secs()),
+                    None => format!("{now:.1} of {end:.0} s · {operations} operations"),
+                });
+                if bar.is_hidden() && bar.elapsed() >= last_line + interval {
+                    last_line = bar.elapsed();
                     eprintln!("{}: {}", bar.prefix(), bar.message());
                 }
                 std::thread::park_timeout(REDRAW_EVERY);
@@ -161,6 +169,8 @@ impl ProgressDisplay {
 const EXIT_INTERRUPTED: i32 = 130;
 /// Without a terminal, how often a line of progress is printed.
 const LINE_EVERY: Duration = Duration::from_secs(30);
+/// The same while servers start, which gives no other sign of life.
+const START_LINE_EVERY: Duration = Duration::from_secs(10);
 const REDRAW_EVERY: Duration = Duration::from_millis(100);
 /// Signals to stop, such as Ctrl-C, count as one request if they arrive within this time.
 const SAME_REQUEST_WINDOW: Duration = Duration::from_secs(1);

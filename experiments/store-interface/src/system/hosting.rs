@@ -1,7 +1,10 @@
 //! What a run must know of a store besides its start command: its ports, its client program, and its model.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+use tidemark_core::id::NodeId;
+use tidemark_core::topology::Topology;
 
 /// Where the servers of a store can run, and whether its clients are programs.
 #[derive(Clone, Debug)]
@@ -16,6 +19,14 @@ pub struct Hosting {
     pub client: Option<ClientCommand>,
     /// How long the servers may take to start.
     pub ready_within: Duration,
+    /// The memory that each server needs; 0 if it is too little to matter.
+    pub server_memory_bytes: u64,
+    /// True if only `experiments/install-store` can provide the server's program.
+    pub needs_install_script: bool,
+    /// Why a server cannot start again on an empty disk; `None` if it can.
+    pub wipe_obstacle: Option<&'static str>,
+    /// The store's own options for N, R and W, in words for an error; `None` if a plan may also set those of `[replication]`.
+    pub quorum_options: Option<&'static str>,
 }
 
 impl Default for Hosting {
@@ -26,6 +37,10 @@ impl Default for Hosting {
             needs_namespaces: false,
             client: None,
             ready_within: Duration::from_secs(20),
+            server_memory_bytes: 0,
+            needs_install_script: false,
+            wipe_obstacle: None,
+            quorum_options: None,
         }
     }
 }
@@ -60,6 +75,7 @@ impl Hosting {
                 has_siblings,
             }),
             ready_within: Duration::from_secs(180),
+            ..Self::default()
         }
     }
 }
@@ -102,6 +118,42 @@ pub struct ModelPreset {
     pub preset: &'static str,
     /// Overrides for the plan, written as for `--set`.
     pub changes: Vec<String>,
+    /// The paths of the store's settings that the model ignores.
+    pub unhonoured: Vec<String>,
+    /// A setting without which the model's figures would be wrong, so that it must not run.
+    pub lacks: Option<String>,
+}
+
+impl ModelPreset {
+    /// A model that follows all of the store's settings.
+    #[must_use]
+    pub fn new(preset: &'static str, changes: Vec<String>) -> Self {
+        Self {
+            preset,
+            changes,
+            unhonoured: Vec::new(),
+            lacks: None,
+        }
+    }
+}
+
+/// How many nodes a plan has, and where they are.
+#[derive(Clone, Debug)]
+pub struct ClusterShape {
+    pub nodes: u16,
+    pub topology: Topology,
+}
+
+impl ClusterShape {
+    /// The number of nodes in each site that has any. In a cluster without sites, the only key is `None`.
+    #[must_use]
+    pub fn nodes_by_site(&self) -> BTreeMap<Option<&str>, u16> {
+        let mut counts = BTreeMap::new();
+        for node in (1..=self.nodes).map(NodeId::node) {
+            *counts.entry(self.topology.place(node).site).or_default() += 1;
+        }
+        counts
+    }
 }
 
 /// The folder in which `experiments/install-store` puts the programs of a store.

@@ -5,7 +5,9 @@ pub mod maelstrom;
 mod template;
 pub mod tidemark;
 
-pub use hosting::{Capabilities, ClientCommand, Hosting, ModelPreset, installed_by_script};
+pub use hosting::{
+    Capabilities, ClientCommand, ClusterShape, Hosting, ModelPreset, installed_by_script,
+};
 pub use maelstrom::EXAMPLES;
 pub use template::{NodeList, Template};
 pub use tidemark::{NodeClients, feed, kv, topics};
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, find};
 use tidemark_core::span::Span;
+use tidemark_core::topology::Place;
 use tidemark_replica::config::StrategyChoice;
 
 /// A store that is not Tidemark's own: what a plan can ask of it, and how to run it.
@@ -55,6 +58,10 @@ pub trait ForeignSystem: Send {
     /// Some stores need all their servers to dial the same address to reach a given server. For such a store, returns which of the server's
     /// ports that address leads to. Returns `None` if each caller can be given an address of its own.
     fn shared_port(&self, has_gateways: bool) -> Option<SharedPort>;
+    /// Tells a server its site and zone, before each call of [`Self::command`]. Most stores have no use for them.
+    fn place(&self, _slot: &ServerSlot, _place: Place<'_>) -> anyhow::Result<()> {
+        Ok(())
+    }
     /// Prepares the data folder of a node's server, and returns the command that starts the server.
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>>;
     /// Returns once the server takes part in the cluster.
@@ -79,12 +86,16 @@ pub trait ForeignSystem: Send {
         Template::default()
     }
     /// Finds mistakes in the options that matter only for a new run. Stored runs open without this check.
-    fn check(&self) -> Result<(), OptionError> {
+    fn check(&self, _cluster: &ClusterShape) -> Result<(), OptionError> {
         Ok(())
     }
-    /// Returns the built-in plan that imitates this store in the simulator, adjusted to this number of nodes and this client timeout.
+    /// The store's main settings in phrases for a summary, such as "reads at QUORUM".
+    fn description(&self) -> Vec<String> {
+        Vec::new()
+    }
+    /// Returns the built-in plan that imitates this store in the simulator, adjusted to this cluster and this client timeout.
     /// `None` if no plan imitates the store.
-    fn model(&self, _nodes: u16, _timeout: Span) -> Option<ModelPreset> {
+    fn model(&self, _cluster: &ClusterShape, _timeout: Span) -> Option<ModelPreset> {
         None
     }
 }

@@ -4,6 +4,7 @@
 //! operation. There, the cause is only a likely one, which `inference` finds.
 
 mod explanation;
+mod starting;
 
 use super::attempt::{Attempt, Disturbance, Hop, Transit, is_reply};
 use super::evidence::Evidence;
@@ -12,8 +13,10 @@ use super::fate::MessageFate;
 use super::inference::StrayMessages;
 use super::layout::ClusterLayout;
 use crate::messages::InFlightMessages;
+use std::collections::BTreeMap;
+use std::time::Duration;
 use tidemark_core::event::{DeliveryOutcome, Event, MessageRecord, Operation, OperationKind};
-use tidemark_core::id::{OperationId, Role};
+use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::ExpiringMap;
@@ -30,6 +33,8 @@ pub struct FailureEvidence {
     /// The operations that failed at the latest instant. They are explained once time has moved on, because the event that ended them, such
     /// as a reset, comes after them in the history.
     latest: Vec<Operation>,
+    /// For each client and node, when the latest operation that the node served for the client began. It is kept only if servers restart.
+    last_served: BTreeMap<(NodeId, NodeId), Duration>,
 }
 
 impl FailureEvidence {
@@ -43,6 +48,7 @@ impl FailureEvidence {
             strays: StrayMessages::default(),
             has_receive_events: false,
             latest: Vec::new(),
+            last_served: BTreeMap::new(),
         }
     }
 
@@ -123,6 +129,7 @@ impl FailureEvidence {
             }
             Event::Returned(operation) if operation.is_served() => {
                 self.attempts.remove(&operation.id);
+                self.on_served(operation);
             }
             Event::Returned(operation) => self.latest.push((**operation).clone()),
             _ => {}

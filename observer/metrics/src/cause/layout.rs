@@ -22,10 +22,21 @@ pub struct ClusterLayout {
     pub ideal_move: Option<IdealMove>,
     /// For how long a node that has restarted serves only its peers.
     pub start_wait: Duration,
+    /// The restarts of another store's servers, in their order.
+    pub server_starts: Vec<ServerStart>,
     /// Whether, without faults, every request reaches its node and gets an answer in the end.
     pub only_faults_lose_requests: bool,
     /// Whether the history has every message that a fault touched.
     pub records_faulty_messages: bool,
+}
+
+/// The time in which a restarted server of another store had a process, but accepted no connections yet.
+#[derive(Clone, Copy, Debug)]
+pub struct ServerStart {
+    pub node: NodeId,
+    pub from: Duration,
+    /// `None` if the server never got that far.
+    pub until: Option<Duration>,
 }
 
 /// Returns the replicas of a key; `None` if they are not known.

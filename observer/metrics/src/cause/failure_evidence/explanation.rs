@@ -30,6 +30,7 @@ impl FailureEvidence {
             Some(_) => reason,
             None => self
                 .slow_node(operation, attempt, &scope, period, reason.cause)
+                .or_else(|| self.not_serving(operation))
                 .unwrap_or(reason),
         }
     }
@@ -74,6 +75,9 @@ impl FailureEvidence {
         period: Period,
     ) -> Option<FailureReason> {
         if let Some(reason) = self.stopped(operation.asked, Hop::FromClient, period) {
+            return Some(reason);
+        }
+        if let Some(reason) = self.not_listening(operation, period) {
             return Some(reason);
         }
         let start_wait = self.cluster.layout.start_wait;
