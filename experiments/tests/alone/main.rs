@@ -1,5 +1,6 @@
 //! Tests whose processes must keep up with real time, or need much CPU time. They run one at a time.
 
+mod cassandra;
 mod client_log;
 mod counterexamples;
 mod excuses;

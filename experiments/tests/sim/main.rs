@@ -2,6 +2,7 @@
 
 mod answers;
 mod bulk_load;
+mod cassandra;
 mod closed_loop;
 mod counts;
 mod determinism;

@@ -18,6 +18,7 @@ mod postgres;
 mod read_only;
 mod redis;
 mod reproductions;
+mod restarts;
 mod scenarios;
 mod scripted;
 mod servers;

@@ -60,7 +60,7 @@ def ask(node, *request):
 
 
 def client(trait=None):
-    from tidemark.client import serve
+    from tidemark.client import Refused, TimedOut, Unreachable, serve
 
     def get(node, key):
         value = ask(node, "get", key, None)
@@ -94,11 +94,23 @@ def client(trait=None):
         if trait == "no-setup":
             raise OSError("the cluster has no quorum")
 
+    def naming_errors(function):
+        """Raises the exception that the trait names if the server is down."""
+        named = {"refused": Refused, "timed-out": TimedOut, "unreachable": Unreachable}
+
+        def call(*arguments):
+            try:
+                return function(*arguments)
+            except ConnectionRefusedError as error:
+                raise named.get(trait, ConnectionRefusedError)(error) from error
+
+        return call
+
     if trait == "chats":
         print("connecting ...", flush=True)
     serve(
-        {"no-return": forgetful, "kills-on-get": fatal}.get(trait, get),
-        lambda node, key, value: ask(node, "put", key, value),
+        naming_errors({"no-return": forgetful, "kills-on-get": fatal}.get(trait, get)),
+        naming_errors(lambda node, key, value: ask(node, "put", key, value)),
         delete=None if trait == "no-delete" else delete,
         setup=setup,
         peek=fatal if trait == "kills-on-peek" else get,
