@@ -1,5 +1,5 @@
 //! The files that have a format of their own are read whole: the history in formats 2 and 4, `counterexample.json`, `timeline.json`,
-//! `life.toml`, `peers.json` and `synced-journals`.
+//! `lag.json`, `life.toml`, `peers.json`, `restarts.json` and `synced-journals`.
 
 use crate::{TestFolder, releases_since};
 use serde_json::Value;
@@ -9,6 +9,7 @@ use tidemark_core::event::Event;
 use tidemark_history::{EventReader, FILES};
 use tidemark_metrics::timeline::Timeline;
 use tidemark_report::pages::counterexample::Counterexample;
+use tidemark_report::replicas::LagSamples;
 use tidemark_test_support::output::{spaced, text_of};
 use tidemark_test_support::ports::ReservedAddress;
 use tidemark_test_support::program;
@@ -35,6 +36,27 @@ fn operations_on_several_keys_stay_whole() {
                 .contains("It is fractured")
         );
     }
+}
+
+/// If this fails, `restarts.json` has another layout than its format 1, or a later format is misread.
+#[test]
+fn restarts_of_format_1_explain_failures() {
+    let place = TestFolder::with("format-5/restarted-server");
+    let said = spaced(&place.said("observe results/latest"));
+    assert!(
+        said.contains("failed because the node that the client asked was down"),
+        "{said}"
+    );
+    // Without the file, the failures during the start would count as refusals.
+    assert!(!said.contains("refused the request"), "{said}");
+
+    let file = place.path("results/latest/restarts.json");
+    let later = fs::read_to_string(&file)
+        .unwrap()
+        .replace("\"format\": 1", "\"format\": 2");
+    fs::write(file, later).unwrap();
+    let refusal = place.command("observe results/latest").output().unwrap();
+    assert!(spaced(&text_of(&refusal)).contains("has format 2"));
 }
 
 /// If this fails, the escapes and marks in the column `values` are read differently.
@@ -151,6 +173,28 @@ fn a_timeline_is_read_whole_and_gives_the_same_points() {
             assert!(plotted.contains(point), "{point:?} is not in {plotted:?}");
         }
     }
+}
+
+/// Both folders hold a measurement of Postgres with writes. The program that wrote `unsampled` kept no samples yet.
+///
+/// If this fails, a stored measurement no longer opens, loses its samples, or is misread although its format is newer.
+#[test]
+fn a_measurement_opens_with_and_without_its_samples() {
+    let place = TestFolder::with("format-5/measured");
+    let mut stored = json(&place, "sampled/latest/lag.json");
+    let read: LagSamples = serde_json::from_value(stored.clone()).unwrap();
+    assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
+    for (folder, has_plot) in [("unsampled", false), ("sampled", true)] {
+        let said = place.said(&format!("observe {folder}/latest"));
+        assert!(said.contains("The longest lag was"), "{said}");
+        let page = fs::read_to_string(place.path(&format!("{folder}/latest/report.html")));
+        assert_eq!(page.unwrap().contains("Lag over time"), has_plot);
+    }
+
+    stored["format"] = 2.into();
+    fs::write(place.path("sampled/latest/lag.json"), stored.to_string()).unwrap();
+    let refusal = text_of(&place.command("observe sampled/latest").output().unwrap());
+    assert!(refusal.contains("lag.json has format 2"), "{refusal}");
 }
 
 /// The life of n1 is far ahead of the clock, as if the clock had been set back since.

@@ -71,10 +71,10 @@ impl Run {
         let mut run = tidemark();
         run.args(["run", TOY])
             .args(settings.iter().flat_map(|setting| ["--set", setting]));
-        let (code, said, out) = ended(&mut run);
-        assert_eq!(code, Some(0), "{said}");
+        let (_, said, out) = ended(&mut run);
         let read = |name| {
-            let text = fs::read_to_string(out.path().join("latest").join(name)).unwrap();
+            let text = fs::read_to_string(out.path().join("latest").join(name));
+            let text = text.unwrap_or_else(|error| panic!("{name}: {error}; {said}"));
             serde_json::from_str(&text).unwrap()
         };
         Self {

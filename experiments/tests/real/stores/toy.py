@@ -101,8 +101,11 @@ def client(trait=None):
         def call(*arguments):
             try:
                 return function(*arguments)
-            except ConnectionRefusedError as error:
-                raise named.get(trait, ConnectionRefusedError)(error) from error
+            # The proxy accepts a connection to a server that is down, and then ends it.
+            except (ConnectionError, json.JSONDecodeError) as error:
+                if trait in named:
+                    raise named[trait](error) from error
+                raise
 
         return call
 

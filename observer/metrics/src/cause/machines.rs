@@ -1,6 +1,7 @@
 //! The state of machines at a given time, and the faults to blame for it.
 
 use super::evidence::Evidence;
+use super::layout::ServerStart;
 use super::period::Period;
 use super::{Attribution, Cause};
 use std::time::Duration;
@@ -62,11 +63,30 @@ impl Evidence {
     }
 
     /// If the node's machine was down or paused at some time in the period, returns that cause with the fault behind it. Otherwise `None`.
-    pub(super) fn stopped(
-        &self,
-        node: NodeId,
-        Period { from, until }: Period,
-    ) -> Option<Attribution> {
+    /// A server of another store is still down while it starts.
+    pub(super) fn stopped(&self, node: NodeId, period: Period) -> Option<Attribution> {
+        self.stopped_process(node, period).or_else(|| {
+            let start = self.latest_start(node, period.until)?;
+            let is_starting = start.until.is_none_or(|until| period.from <= until);
+            self.crash_before(start).filter(|_| is_starting)
+        })
+    }
+
+    /// The last restart of this server of another store, up to the time `at`.
+    pub(super) fn latest_start(&self, node: NodeId, at: Duration) -> Option<ServerStart> {
+        let mut starts = self.layout.server_starts.iter().copied();
+        starts.rfind(|start| start.node == node && start.from <= at)
+    }
+
+    /// The death of the server before this start, with the fault behind it.
+    pub(super) fn crash_before(&self, start: ServerStart) -> Option<Attribution> {
+        // The start's time was stored in seconds, and may have been rounded to just after the restart in the history.
+        let before = start.from.saturating_sub(Duration::from_micros(1));
+        self.stopped_process(start.node, Period::new(before, start.from))
+    }
+
+    /// Like [`Self::stopped`], but a node is up as soon as it has a process.
+    fn stopped_process(&self, node: NodeId, Period { from, until }: Period) -> Option<Attribution> {
         let changes = self.machines.get(&node)?.iter().rev().copied();
         let within = changes
             .take_while(|(at, _)| *at > from)

@@ -77,9 +77,6 @@ impl FailureEvidence {
         if let Some(reason) = self.stopped(operation.asked, Hop::FromClient, period) {
             return Some(reason);
         }
-        if let Some(reason) = self.not_listening(operation, period) {
-            return Some(reason);
-        }
         let start_wait = self.cluster.layout.start_wait;
         if !start_wait.is_zero() && operation.status_code() == OperationStatus::Unavailable {
             let with_start = Period::new(period.from.saturating_sub(start_wait), period.until);
