@@ -104,7 +104,8 @@ pub(crate) fn monitored<T>(
     let warmup = run.plan.warmup.0;
     let is_loaded = move || {
         let (elapsed, operations) = progress.read();
-        operations > 0 && elapsed >= warmup
+        // The runs of a sweep share their progress, so while servers start, it still shows the run before.
+        operations > 0 && elapsed >= warmup && progress.start_step().is_none()
     };
     let monitor = OverloadMonitor::start(has_pauses, is_loaded);
     let ended = work()?;
