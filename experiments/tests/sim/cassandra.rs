@@ -117,7 +117,7 @@ fn the_model_follows_a_setting_or_names_it() {
 
     let bench = Workbench::with_plan("");
     let said = bench.says(
-        "run cassandra --backend sim --set duration=21s --set system.config.concurrent_reads=4 --set system.table.speculative_retry=ALWAYS",
+        "run cassandra --backend sim --set system.config.concurrent_reads=4 --set system.table.speculative_retry=ALWAYS",
         0,
     );
     let warning =
@@ -264,7 +264,7 @@ fn one_cell_on_several_back_ends_has_all_its_seeds() {
         0,
     );
     let runs = std::fs::read_dir(bench.0.path().join("results/latest/runs")).unwrap();
-    assert_eq!(runs.count(), 3);
+    assert_eq!(runs.count(), 2 * 3);
 }
 
 /// The plan that the simulator runs, as JSON.

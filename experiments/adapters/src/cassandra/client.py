@@ -13,26 +13,30 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from cassandra import (
+# The driver has no type annotations.
+from cassandra import (  # type: ignore[import-not-found]
     ConsistencyLevel,
     CoordinationFailure,
     OperationTimedOut,
     Timeout,
     Unavailable,
 )
-from cassandra.cluster import (
+from cassandra.cluster import (  # type: ignore[import-not-found]
     EXEC_PROFILE_DEFAULT,
     Cluster,
     ExecutionProfile,
     NoHostAvailable,
     Session,
 )
-from cassandra.policies import (
+from cassandra.policies import (  # type: ignore[import-not-found]
     ConstantReconnectionPolicy,
     FallthroughRetryPolicy,
     WhiteListRoundRobinPolicy,
 )
-from cassandra.query import SimpleStatement, tuple_factory
+from cassandra.query import (  # type: ignore[import-not-found]
+    SimpleStatement,
+    tuple_factory,
+)
 from tidemark.client import Node, Refused, TimedOut, Unreachable, serve, until
 
 OPTIONS = json.loads(sys.argv[1])
