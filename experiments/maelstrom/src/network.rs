@@ -6,6 +6,7 @@
 use crate::settings::{LatencyDistribution, RandomStream, Rng, Settings};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
+use rand_distr::Exp1;
 use std::time::Duration;
 
 /// Decides the delay or loss of each message between nodes, and records the losses.
@@ -146,11 +147,10 @@ impl Network {
 
     fn delay(&mut self) -> Duration {
         let mean = self.mean_latency;
-        let share = self.rng.random::<f64>();
         match self.latency_distribution {
             LatencyDistribution::Constant => mean,
-            LatencyDistribution::Uniform => mean.mul_f64(2.0 * share),
-            LatencyDistribution::Exponential => mean.mul_f64(libm::log(1.0 / (1.0 - share))),
+            LatencyDistribution::Uniform => mean.mul_f64(2.0 * self.rng.random::<f64>()),
+            LatencyDistribution::Exponential => mean.mul_f64(self.rng.sample(Exp1)),
         }
     }
 }

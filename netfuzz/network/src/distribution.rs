@@ -1,7 +1,9 @@
 //! Distributions of delays as plans write them: by parameters, percentiles or measured samples, and mixtures of these.
 //!
-//! Reference: L. Devroye, "Non-Uniform Random Variate Generation", 1986, §II.2 (inversion). Logarithms and powers come from
-//! `libm`, whose last bits are the same on every platform.
+//! All but the gamma distribution are drawn by inversion, and not with `rand_distr`. A message then keeps its quantile if a sweep varies
+//! the distribution, so cells differ less by chance. Inversion also needs only `libm`, whose last bits are the same on every platform.
+//!
+//! Reference: L. Devroye, "Non-Uniform Random Variate Generation", 1986, §II.2 (inversion).
 
 mod gamma;
 mod normal;
@@ -319,6 +321,9 @@ impl Distribution {
             DistributionSpec::Normal { mean, deviation } => {
                 format!("{mean} ± {deviation} (normal)")
             }
+            DistributionSpec::Mixture(components) if components.len() <= MAX_NAMED_COMPONENTS => {
+                format!("the mixture {self}")
+            }
             DistributionSpec::Mixture(components) => {
                 format!("a mixture of {} distributions", components.len())
             }
@@ -475,11 +480,16 @@ fn duration(ns: f64) -> Duration {
 
 /// The largest shape that a gamma distribution may have. Above it, the distribution is nearly normal, and slow to compute.
 const MAX_GAMMA_SHAPE: f64 = 1_000.0;
+/// A description names the components of a mixture that has at most this many.
+const MAX_NAMED_COMPONENTS: usize = 3;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::draw::LaneSeed;
+    use rand_distr::{Exp, LogNormal, Normal, Pareto, Uniform, Weibull};
+    use rand_xoshiro::Xoshiro256PlusPlus;
+    use rand_xoshiro::rand_core::SeedableRng as _;
     use serde_json::{Value, json};
     use tidemark_core::event::Direction;
     use tidemark_core::id::NodeId;
@@ -547,6 +557,67 @@ mod tests {
                 "{form}: Kolmogorov-Smirnov distance {distance}"
             );
         }
+    }
+
+    /// Draws 50,000 times with `rand_distr`, in milliseconds, and sorts them. Negative values are drawn again, as a plan's `normal` says.
+    fn library_samples(law: impl rand_distr::Distribution<f64>) -> Vec<Duration> {
+        let drawn = law.sample_iter(Xoshiro256PlusPlus::seed_from_u64(1));
+        let times = drawn.filter(|ms| *ms >= 0.0).map(|ms| duration(ms * 1e6));
+        let mut sorted: Vec<_> = times.take(50_000).collect();
+        sorted.sort_unstable();
+        sorted
+    }
+
+    /// If this fails, a sampler that works by inversion draws from another distribution than the library's of the same name.
+    #[test]
+    fn inversion_gives_the_distributions_of_the_library() {
+        for (form, theirs) in [
+            (
+                json!({ "uniform": { "from": "1ms", "to": "3ms" } }),
+                library_samples(Uniform::new(1.0, 3.0).unwrap()),
+            ),
+            (
+                json!({ "exponential": "5ms" }),
+                library_samples(Exp::new(0.2).unwrap()),
+            ),
+            (
+                json!({ "pareto": { "scale": "1.05ms", "shape": 1.51 } }),
+                library_samples(Pareto::new(1.05, 1.51).unwrap()),
+            ),
+            (
+                json!({ "lognormal": { "median": "2ms", "sigma": 0.8 } }),
+                library_samples(LogNormal::new(libm::log(2.0), 0.8).unwrap()),
+            ),
+            (
+                json!({ "normal": { "mean": "2ms", "deviation": "1.5ms" } }),
+                library_samples(Normal::new(2.0, 1.5).unwrap()),
+            ),
+            (
+                json!({ "weibull": { "scale": "3ms", "shape": 0.7 } }),
+                library_samples(Weibull::new(3.0, 0.7).unwrap()),
+            ),
+        ] {
+            let ours = samples(&read(&form), theirs.len() as u64);
+            let gap_at = |(rank, time): (usize, &Duration)| {
+                rank.abs_diff(theirs.partition_point(|their_time| their_time < time))
+            };
+            let widest_gap = ours.iter().enumerate().map(gap_at).max().unwrap();
+            // Two samples of one distribution exceed this Kolmogorov-Smirnov distance once in 10,000 trials.
+            let distance = widest_gap as f64 / ours.len() as f64;
+            assert!(distance < 0.014, "{form}: distance {distance}");
+        }
+    }
+
+    /// If this fails, a report's set-up does not say which distributions a mixture has, or lists dozens of them.
+    #[test]
+    fn a_short_mixture_is_described_by_its_components() {
+        assert_eq!(
+            read(&linkedin_ssd()).in_words(),
+            "the mixture 0.9122 pareto(235us, 10) + 0.0878 exponential(602.41us)"
+        );
+        let components = vec![json!({ "weight": 0.25, "constant": "1ms" }); 4];
+        let long = read(&json!({ "mixture": components }));
+        assert_eq!(long.in_words(), "a mixture of 4 distributions");
     }
 
     #[test]

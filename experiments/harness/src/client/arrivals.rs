@@ -72,8 +72,32 @@ impl ArrivalTimes {
 }
 
 /// Draws from the exponential distribution with mean 1.
+///
+/// It works by inversion with `libm`, because a seed must give the same load on every platform, and `rand_distr` does not promise that.
 pub(super) fn exponential(rng: &mut Xoshiro256PlusPlus) -> f64 {
     // A uniform number from 53 random bits, the precision of an `f64`. It is above 0, so that the logarithm is finite.
     let unit = ((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
     -libm::log(unit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::{RngExt as _, SeedableRng as _};
+    use rand_distr::Exp1;
+
+    /// If this fails, the gaps between arrivals have another distribution than the library's exponential one.
+    #[test]
+    fn inversion_gives_the_distribution_of_the_library() {
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
+        let mut ours = Vec::from_iter((0..50_000).map(|_| exponential(&mut rng)));
+        let mut theirs = Vec::from_iter((0..50_000).map(|_| rng.sample::<f64, _>(Exp1)));
+        ours.sort_by(f64::total_cmp);
+        theirs.sort_by(f64::total_cmp);
+        for (rank, gap) in ours.iter().enumerate() {
+            let their_rank = theirs.partition_point(|their_gap| their_gap < gap);
+            // Two samples of one distribution exceed this Kolmogorov-Smirnov distance once in 10,000 trials.
+            assert!(rank.abs_diff(their_rank) < 700, "they differ at {gap}");
+        }
+    }
 }

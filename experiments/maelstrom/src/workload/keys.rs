@@ -4,6 +4,7 @@
 
 use crate::settings::{Rng, Settings};
 use rand::RngExt as _;
+use rand_distr::StandardGeometric;
 
 /// The keys that are in use, and the values that were written to them.
 pub(super) struct KeyPool {
@@ -43,6 +44,6 @@ impl KeyPool {
     /// Draws an index into `active`. Each index is twice as likely as the one before.
     fn draw_index(&self, rng: &mut Rng) -> usize {
         let last = self.active.len() - 1;
-        last - (rng.random::<u64>().trailing_zeros() as usize).min(last)
+        last - (rng.sample(StandardGeometric) as usize).min(last)
     }
 }

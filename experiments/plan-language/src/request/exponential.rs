@@ -33,7 +33,8 @@ impl Popularity for Exponential {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::request::fit::{check_counts, counts};
+    use crate::request::fit::{check_counts, counts, library_shares};
+    use rand::RngExt as _;
 
     #[test]
     fn popularity_falls_by_the_same_factor_from_record_to_record() {
@@ -42,5 +43,16 @@ mod tests {
         let whole = (1.0 - fall.powi(20)) / (1.0 - fall);
         let probabilities: Vec<f64> = (0..20).map(|i| fall.powi(19 - i) / whole).collect();
         check_counts(&counts(&mut exponential, 20, 100_000), &probabilities);
+    }
+
+    /// If this fails, inversion gives other ages of records than YCSB's method does with the library's exponential distribution.
+    #[test]
+    fn inversion_gives_the_distribution_of_the_library() {
+        let mut exponential = Exponential::new(0.95, 10.0);
+        let law = rand_distr::Exp::new(exponential.decay).unwrap();
+        let mut shares = library_shares(20, |rng| rng.sample(law) as usize);
+        // The library draws an age, and the newest record is the last.
+        shares.reverse();
+        check_counts(&counts(&mut exponential, 20, 50_000), &shares);
     }
 }

@@ -1,4 +1,7 @@
 //! The random parts of a workload's requests: which record is chosen, what its key is, and how long a value is.
+//!
+//! Records are drawn by inversion, and not with `rand_distr`, whose rejection methods take a varying count of random numbers. So cells that
+//! differ only in the skew of their keys get the same reads and writes, and a seed gives the same load on every platform.
 
 mod exponential;
 mod hotspot;
@@ -60,6 +63,20 @@ mod fit {
             counts[popularity.choose(records, &mut rng) as usize] += 1;
         }
         counts
+    }
+
+    /// The share of a million draws with `rand_distr` that falls on each record. A record that does not exist is drawn again.
+    pub(crate) fn library_shares(
+        records: usize,
+        draw: impl Fn(&mut Xoshiro256PlusPlus) -> usize,
+    ) -> Vec<f64> {
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(6);
+        let drawn = std::iter::repeat_with(|| draw(&mut rng));
+        let mut shares = vec![0.0; records];
+        for record in drawn.filter(|record| *record < records).take(1_000_000) {
+            shares[record] += 1e-6;
+        }
+        shares
     }
 
     /// Fails if counts this far from the probabilities would occur less than once in 10,000 trials. Uses Pearson's chi-square test, with

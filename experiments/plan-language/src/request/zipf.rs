@@ -41,7 +41,8 @@ impl Popularity for Zipf {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::request::fit::{check_counts, counts};
+    use crate::request::fit::{check_counts, counts, library_shares};
+    use rand::RngExt as _;
 
     #[test]
     fn popularity_falls_with_the_power_of_the_rank() {
@@ -53,6 +54,16 @@ mod tests {
                 &counts(&mut Zipf::new(20, exponent), 20, 100_000),
                 &probabilities,
             );
+        }
+    }
+
+    /// If this fails, the table gives another distribution than the library's Zipf.
+    #[test]
+    fn inversion_gives_the_distribution_of_the_library() {
+        for exponent in [0.5, 0.99, 2.0] {
+            let law = rand_distr::Zipf::new(20.0_f64, exponent).unwrap();
+            let shares = library_shares(20, |rng| rng.sample(law) as usize - 1);
+            check_counts(&counts(&mut Zipf::new(20, exponent), 20, 50_000), &shares);
         }
     }
 }

@@ -70,7 +70,8 @@ const THETA: f64 = 0.99;
 mod tests {
     use super::*;
     use crate::request::Popularity;
-    use crate::request::fit::{check_counts, counts};
+    use crate::request::fit::{check_counts, counts, library_shares};
+    use rand::RngExt as _;
 
     impl Popularity for Zipfian {
         fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
@@ -124,5 +125,18 @@ mod tests {
         let mut grown = Zipfian::new(7);
         grown.grow(1000);
         assert_eq!(grown, Zipfian::new(1000));
+    }
+
+    /// If this fails, YCSB's approximation has moved away from the library's exact Zipf.
+    #[test]
+    fn inversion_is_near_the_distribution_of_the_library() {
+        let law = rand_distr::Zipf::new(1000.0, THETA).unwrap();
+        let shares = library_shares(1000, |rng| rng.sample(law) as usize - 1);
+        let counts = counts(&mut Zipfian::new(1000), 1000, 200_000);
+        let mut cumulative_gap = 0.0;
+        for (rank, (count, share)) in counts.iter().zip(shares).enumerate() {
+            cumulative_gap += *count as f64 / 200_000.0 - share;
+            assert!(cumulative_gap.abs() < 0.025, "{cumulative_gap} at {rank}");
+        }
     }
 }

@@ -1,10 +1,11 @@
 //! The gamma distribution with a scale of 1: its upper tail, and random values.
 //!
-//! Reference: W. Press et al., "Numerical Recipes", 3rd edition, 2007, §6.2 (tail); G. Marsaglia, W. Tsang, "A simple method for
-//! generating gamma variables", ACM Transactions on Mathematical Software 26 (2000) (random values).
+//! Reference: W. Press et al., "Numerical Recipes", 3rd edition, 2007, §6.2.
 
-use super::normal;
 use crate::draw::MessageRng;
+use rand_distr::{Distribution as _, Gamma};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::SeedableRng as _;
 
 /// Returns the share of values above `x`: the regularized upper incomplete gamma function Q(shape, x).
 pub(super) fn share_above(shape: f64, x: f64) -> f64 {
@@ -56,22 +57,12 @@ fn continued_fraction(shape: f64, x: f64) -> f64 {
     product
 }
 
-/// Draws a value from the gamma distribution by the rejection method of Marsaglia and Tsang, which rarely takes more than two attempts. The
-/// variables are named as in their paper.
+/// Draws a value with `rand_distr`, because the distribution's inverse has no closed form. `shape` must be above 0.
 pub(super) fn sample(shape: f64, rng: &mut MessageRng) -> f64 {
-    // The method needs a shape of at least 1. A value for `shape + 1`, times U^(1 / shape), has the smaller shape.
-    if shape < 1.0 {
-        return sample(shape + 1.0, rng) * libm::pow(rng.unit(), 1.0 / shape);
-    }
-    let d = shape - 1.0 / 3.0;
-    loop {
-        let z = normal::exceeded_by(rng.unit());
-        let root = 1.0 + z / (9.0 * d).sqrt();
-        let v = root * root * root;
-        if root > 0.0 && libm::log(rng.unit()) < z * z / 2.0 + d * (1.0 - v + libm::log(v)) {
-            return d * v;
-        }
-    }
+    // The library takes a varying count of random numbers. With a generator of its own, it takes one from `rng`, as inversion does.
+    let mut library_rng = Xoshiro256PlusPlus::seed_from_u64(rng.bits());
+    let gamma = Gamma::new(shape, 1.0).expect("a distribution's shape has been checked");
+    gamma.sample(&mut library_rng)
 }
 
 /// The limit on the steps of the continued fraction.
@@ -80,6 +71,7 @@ const MAX_STEPS: u32 = 10_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::distribution::normal;
 
     /// If this fails, gamma latencies have the wrong tail: for whole shapes, it must be that of a sum of exponentials.
     #[test]
