@@ -36,6 +36,12 @@ pub(super) fn prepare(program: &Path, slot: &ServerSlot) -> anyhow::Result<()> {
         let copy = ["cp", "--archive"].map(str::to_owned).into_iter();
         let folders = [&template, data].map(|folder| folder.display().to_string());
         run(&copy.chain(folders).collect::<Vec<_>>())?;
+        // Each copy has about 40 MB. If the kernel wrote them back during the load, commits would wait for the disk for hundreds of ms.
+        run(&[
+            "sync".to_owned(),
+            "--file-system".to_owned(),
+            data.display().to_string(),
+        ])?;
     }
     if slot.primary().is_some() {
         fs::write(data.join("standby.signal"), "")?;
