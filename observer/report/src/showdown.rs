@@ -87,7 +87,7 @@ pub struct CountedEstimate {
 pub struct Claim {
     /// The claim, as a sentence.
     pub text: String,
-    /// Whether the runs confirm or refute the claim.
+    /// Whether the claim held in the runs of Tidemark's model of the system.
     pub verdict: Verdict,
     /// The reason for the verdict, in a few sentences.
     pub reason: String,
@@ -97,7 +97,7 @@ pub struct Claim {
     pub witness: Option<WitnessRun>,
 }
 
-/// A run that shows why a claim is confirmed or refuted.
+/// A run that shows why a claim held or failed.
 #[derive(Clone, Debug)]
 pub struct WitnessRun {
     /// The run's cell and seed, in words.
@@ -173,10 +173,15 @@ impl Showdown {
 impl SystemRow {
     /// How the system ran: "simulated" or "real processes".
     pub(crate) fn place(&self) -> &'static str {
-        match self.backend.as_str() {
-            "sim" => "simulated",
-            _ => "real processes",
+        if self.is_simulated() {
+            "simulated"
+        } else {
+            "real processes"
         }
+    }
+
+    fn is_simulated(&self) -> bool {
+        self.backend == "sim"
     }
 }
 
@@ -216,6 +221,17 @@ impl CountedEstimate {
         value(&self.estimate)
     }
 
+    /// What goes before a latency in the matrix: a tilde if its interval is too wide to compare it with others, and otherwise nothing.
+    fn doubt_mark(&self) -> &'static str {
+        let ends = self.estimate.low.zip(self.estimate.high);
+        let is_wide = ends.is_some_and(|(low, high)| high > MAX_INTERVAL_RATIO * low);
+        if is_wide && self.hits.is_none() {
+            "~"
+        } else {
+            ""
+        }
+    }
+
     /// The value, its interval unless all seeds agree, and the counts.
     fn in_full(&self) -> String {
         let is_point = self.estimate.low == self.estimate.high;
@@ -234,11 +250,11 @@ impl CountedEstimate {
 }
 
 impl Claim {
-    /// The verdict in one word.
-    pub(crate) fn word(&self) -> &'static str {
+    /// The verdict in words. They name the model, because no claim is tested on the code that its authors wrote.
+    pub(crate) fn outcome(&self) -> &'static str {
         match self.verdict {
-            Verdict::Holds => "confirmed",
-            Verdict::Fails => "refuted",
+            Verdict::Holds => "held in the model",
+            Verdict::Fails => "failed in the model",
             Verdict::Unknown => "inconclusive",
         }
     }
@@ -255,6 +271,8 @@ pub const FIGURES: [(&str, &str); 6] = [
 ];
 pub(crate) const QUESTION: &str = "What does each system do to its clients under the same faults?";
 const NOT_POSSIBLE: &str = "not possible";
+/// The matrix marks a latency if the upper end of its interval is more than this many times the lower end.
+const MAX_INTERVAL_RATIO: f64 = 4.0;
 
 #[cfg(test)]
 mod tests {
@@ -274,5 +292,25 @@ mod tests {
         };
         let figure = CountedEstimate::new(estimate, &BTreeMap::new());
         assert_eq!(figure.in_full(), "4\u{a0}ms [3.5, ∞], of 1,089");
+    }
+
+    /// If this fails, the matrix shows a p99 that a few stalls decided as if it were exact, or casts doubt on a rare share.
+    #[test]
+    fn only_a_latency_with_a_wide_interval_is_marked() {
+        let mark = |metric: &str, low: f64, high: f64| {
+            let estimate = Estimate {
+                metric: metric.to_owned(),
+                value: Some(f64::midpoint(low, high)),
+                low: Some(low),
+                high: Some(high),
+                seeds: 5,
+                runs: 5,
+                count: 2230,
+            };
+            CountedEstimate::new(estimate, &BTreeMap::new()).doubt_mark()
+        };
+        assert_eq!(mark("latency_put_ok_p99_ms", 14.6, 272.0), "~");
+        assert_eq!(mark("latency_put_ok_p99_ms", 36.5, 75.9), "");
+        assert_eq!(mark("stale", 0.0006, 0.0071), "");
     }
 }

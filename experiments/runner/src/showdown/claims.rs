@@ -1,4 +1,4 @@
-//! What the authors of the original systems claimed, and how runs confirm or refute it.
+//! What the authors of the original systems claimed, and whether it holds in Tidemark's models of them.
 
 use super::{CompletedSweep, FAULTS, RunSettings, SIM, SYSTEMS, ShowdownOptions, named};
 use std::num::NonZeroUsize;

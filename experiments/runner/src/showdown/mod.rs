@@ -279,8 +279,11 @@ impl CompletedSweep {
     fn overload_warning(&self) -> Option<String> {
         let calm = self.cell_index(FAULTS[0].label)?;
         let value = |metric| self.estimate(calm, metric).value;
+        let is_fast = |metric| value(metric).is_some_and(|p99| p99 < CALM_P99_MS);
+        // A busy disk slows only the writes.
         let is_healthy = value("availability")? >= 0.99
-            && value("latency_get_ok_p99_ms").is_some_and(|p99| p99 < CALM_P99_MS);
+            && is_fast("latency_get_ok_p99_ms")
+            && is_fast("latency_put_ok_p99_ms");
         let name = &self.sweep.name;
         (self.sweep.backend != SIM && !is_healthy).then(|| {
             format!(

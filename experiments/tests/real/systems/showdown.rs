@@ -15,10 +15,10 @@ fn a_showdown_has_figures_verdicts_and_links() {
         "showdown --systems cassiopeia,dht-node,go-fish --faults calm,cut-off --seeds 1 --duration 3s",
     );
     for verdict in [
-        "refuted: Cassiopeia",
+        "failed in the model: Cassiopeia",
         // Its flaw shows only under other faults.
         "inconclusive: dht-node",
-        "refuted: go-fish",
+        "failed in the model: go-fish",
     ] {
         assert!(said.contains(verdict), "{verdict:?} is not in:\n{said}");
     }
@@ -87,8 +87,26 @@ fn a_claim_is_judged_under_the_assumptions_of_its_author() {
     let figures = matrix(&place.path().join("results/latest"));
     assert!(figures["dht-node clock stale"].parse::<f64>().unwrap() > 0.0);
     let said = verdict("clock,bridge");
-    assert!(said.contains("refuted: dht-node"), "{said}");
+    assert!(said.contains("failed in the model: dht-node"), "{said}");
     assert!(said.contains("Shown by “bridge partition”"), "{said}");
+}
+
+/// If this fails, a reader takes a result about Tidemark's model of a system for one about that system.
+#[test]
+fn what_holds_in_a_model_is_said_of_the_model() {
+    let place = tempfile::tempdir().unwrap();
+    let said = printed(
+        place.path(),
+        "showdown --systems rasputin --seeds 1 --duration 2s",
+    );
+    let report = read_to_string(place.path().join("results/latest/report.md")).unwrap();
+    for words in [
+        "held in the model: Rasputin is linearizable",
+        "lost no write: the model of rasputin",
+    ] {
+        assert!(report.contains(words), "{words:?} is not in:\n{report}");
+    }
+    assert!(!said.contains("confirmed"), "{said}");
 }
 
 /// If this fails, an unsupported fault aborts the showdown, or is reported as if the store had withstood it.

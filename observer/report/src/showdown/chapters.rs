@@ -24,7 +24,7 @@ pub(crate) struct Chapters<'a> {
 }
 
 impl Chapters<'_> {
-    /// The first paragraphs of the report: which systems had no stale reads or lost writes, and how many claims were confirmed and refuted.
+    /// The first paragraphs of the report: which systems had no stale reads or lost writes, and how many claims held and failed.
     pub(crate) fn opening(self) -> Document<'static> {
         let mut document = Document::default();
         document.say(Tone::Answer, [clean_systems(self.showdown)]);
@@ -69,7 +69,11 @@ impl Chapters<'_> {
     pub(crate) fn claims(self) -> Document<'static> {
         let mut document = Document::default();
         for claim in &self.showdown.claims {
-            document.add(Block::Heading(format!("{}: {}", claim.word(), claim.text)));
+            document.add(Block::Heading(format!(
+                "{}: {}",
+                claim.outcome(),
+                claim.text
+            )));
             document.say(Tone::Plain, [&claim.reason]);
             if let Some(run) = &claim.witness {
                 let text = format!("Shown by {}", run.name);
@@ -169,7 +173,9 @@ impl Chapters<'_> {
                     LinkTargets::Runs => cell.first_report().to_owned(),
                     LinkTargets::Sections => format!("#{}", system.name),
                 }),
-                ..table::Cell::from(cell.figures[index].value())
+                ..table::Cell::from(
+                    cell.figures[index].doubt_mark().to_owned() + &cell.figures[index].value(),
+                )
             };
             let cells = system.cells.iter();
             let values = cells.map(|cell| cell.as_ref().map(value).unwrap_or_default());
@@ -182,17 +188,17 @@ impl Chapters<'_> {
     }
 }
 
-/// Says how many claims were confirmed and refuted. `None` without claims.
+/// Says how many claims held and failed. `None` without claims.
 fn verdicts(showdown: &Showdown) -> Option<String> {
     let verdicts = [Verdict::Holds, Verdict::Fails, Verdict::Unknown];
     let verdicts = verdicts.into_iter().filter_map(|verdict| {
         let claims = showdown.claims.iter();
         let claims: Vec<_> = claims.filter(|claim| claim.verdict == verdict).collect();
-        Some(format!("{} {}", claims.len(), claims.first()?.word()))
+        Some(format!("{} {}", claims.len(), claims.first()?.outcome()))
     });
     (!showdown.claims.is_empty()).then(|| {
         format!(
-            "{} tested: {}.",
+            "{} tested, on Tidemark's models and not on the originals' code: {}.",
             counted(showdown.claims.len() as u64, "claims"),
             verdicts.collect::<Vec<_>>().join(", ")
         )
@@ -220,14 +226,19 @@ fn clean_systems(showdown: &Showdown) -> String {
     }
 }
 
-/// A system's name, followed by the conditions under which it was not tested, if any.
+/// A system's name. It says if the system was only simulated, and under which conditions it was not tested.
 fn qualified(showdown: &Showdown, system: &SystemRow) -> String {
+    let name = if system.is_simulated() {
+        format!("the model of {}", system.name)
+    } else {
+        system.name.to_owned()
+    };
     let cells = showdown.faults.iter().zip(&system.cells);
     let spared = cells.filter(|(_, cell)| cell.is_none());
     let spared: Vec<_> = spared.map(|(fault, _)| fault.label).collect();
     match spared.as_slice() {
-        [] => system.name.to_owned(),
-        labels => format!("{} (not tested: {})", system.name, labels.join(", ")),
+        [] => name,
+        labels => format!("{name} (not tested: {})", labels.join(", ")),
     }
 }
 
@@ -236,7 +247,7 @@ const INTERVALS: &str = "Shares are means over seeds, and percentiles are taken 
 const MEANINGS: &str = "“available” is the share of operations that succeeded, and “stale” the share of reads that missed a write which had \
     completed before they started. “lost” is the share of acknowledged writes that no node holds at the end, and that no later write \
     replaced. “siblings” is the share of reads that returned several concurrent versions. A p99 is the latency of successful operations; a \
-    write includes the read before it. “not possible” means not run: the showdown gives no real store a wrong clock, because that does not \
-    work with all of them.";
+    write includes the read before it. “~” marks a p99 that is too uncertain to compare: its 95% interval spans over a factor of four. \
+    “not possible” means not run: the showdown gives no real store a wrong clock, because that does not work with all of them.";
 const BACKENDS: &str = "Presets model the originals with Tidemark's own strategies; they do not run the originals' code. \
     Simulated latencies include only the network. Real ones also include the disks and the load of the machine.";
