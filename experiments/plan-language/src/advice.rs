@@ -216,13 +216,14 @@ fn false_suspicion_warning(plan: &Plan) -> Option<String> {
     let dead_after = parse_span(&options.get("detector")?["dead_after"])?;
     let nodes = f64::from(plan.cluster.nodes);
     let fanout = options.get("fanout")?.as_f64()?;
-    // A heartbeat needs about log n / log (1 + fanout) + ln n / fanout rounds of gossip to reach all of n nodes.
-    let rounds = (nodes.log(1.0 + fanout) + nodes.ln() / fanout).ceil();
-    (nodes > 4.0 * fanout && dead_after < period.scaled(rounds + 2.0)).then(|| {
+    // A heartbeat needs about log n / log (1 + fanout) + ln n / fanout rounds of gossip to reach all of n nodes. Each further round makes
+    // a straggler e^fanout times rarer. In simulations of 10 to 200 nodes, one round more than this left at most one mistake a minute.
+    let rounds = (nodes.log(1.0 + fanout) + (nodes.ln() + 3.0) / fanout).ceil();
+    (nodes > 4.0 * fanout && dead_after < period.scaled(rounds)).then(|| {
         format!(
-            "A heartbeat needs about {} to reach all {nodes} nodes, so dead_after = {dead_after} takes healthy nodes for dead; choose {} or more.",
+            "A heartbeat can need {} to reach all {nodes} nodes, so dead_after = {dead_after} takes healthy nodes for dead; choose {} or more.",
             period.scaled(rounds),
-            period.scaled(rounds + 3.0)
+            period.scaled(rounds + 1.0)
         )
     })
 }
@@ -246,3 +247,26 @@ fn phi_warning(plan: &Plan) -> Option<String> {
 const LONG_SWEEP_S: f64 = 8.0;
 /// How many seeds of a sweep are checked for a warning.
 const MAX_SEEDS: usize = 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, `plan check` disagrees with simulations and with the manual's page on limits. On 100 nodes, 1.25 s gave 15 false
+    /// positives in a minute, and 1.5 s gave none.
+    #[test]
+    fn only_a_timeout_that_errs_gets_a_warning() {
+        let warning = |dead_after: &str| {
+            let sets = [
+                "cluster.nodes=100".to_owned(),
+                "membership={ kind = 'heartbeat', period = '250ms', fanout = 3 }".to_owned(),
+                format!("membership.detector={{ dead_after = '{dead_after}' }}"),
+            ];
+            let (_, plan) = crate::load("../plans/quickstart.toml", "sim", &sets).unwrap();
+            false_suspicion_warning(&plan)
+        };
+        let too_short = warning("1250ms").unwrap();
+        assert!(too_short.ends_with("choose 1.75s or more."), "{too_short}");
+        assert_eq!(warning("1500ms"), None);
+    }
+}
