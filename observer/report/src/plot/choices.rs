@@ -161,7 +161,7 @@ impl<'a> Layout<'a> {
             legend,
             top,
             panels_top: y + 14.0,
-            panel_height: HEAD + row * choices.names.len() as f64 + 30.0,
+            panel_height: HEAD + row * choices.names.len() as f64 + 44.0,
             row,
         }
     }
@@ -195,6 +195,10 @@ fn panel(
     for (x, name) in axis.ticks() {
         sheet.line(&[(x, top), (x, bottom)], GRID, 1.0);
         sheet.text((x, bottom + 13.0), &name, TextAnchor::Middle, SMALL);
+    }
+    if let Some(remark) = axis.remark() {
+        let at = (f64::midpoint(left, right), bottom + 29.0);
+        sheet.text(at, remark, TextAnchor::Middle, SMALL);
     }
     for (from, until) in axis.stretches() {
         sheet.line(&[(from, bottom), (until, bottom)], MUTED, 1.0);

@@ -67,6 +67,9 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
         let largest = (0..facts.cells.len()).filter_map(|cell| value(figures, cell, block));
         let largest = largest.fold(0.0, f64::max);
         let head = top + ROW * (facts.axes.len() - 1) as f64;
+        let column_axis = sheet.clip(&format!("{}:", facts.axes[1].name), ink, left - MARGIN);
+        let at = (left - GUTTER / 2.0, head);
+        sheet.text(at, &column_axis, TextAnchor::End, Font::label(MUTED));
         for (group, name) in groups.iter().enumerate() {
             let middle = x(group, 0) + width * columns.len() as f64 / 2.0;
             sheet.text((middle, head - ROW), name, TextAnchor::Middle, ink);
@@ -100,8 +103,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
         }
     }
     let caption = format!(
-        "Columns: {}. Measured with {}.",
-        facts.axes[1].name,
+        "Measured with {}. The report's tables have the intervals.",
         runs(figures, &BLOCKS.map(|block| block.metric))
     );
     let at = (MARGIN, f64::from(size(figures).1) - 18.0);

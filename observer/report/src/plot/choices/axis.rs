@@ -31,6 +31,11 @@ impl FigureAxis {
         }
     }
 
+    /// The words that tell a reader that the axis is logarithmic; `None` if it is linear.
+    pub(super) fn remark(&self) -> Option<&'static str> {
+        self.scale.is_log().then_some("log scale")
+    }
+
     /// The pixel of a value, or that of an end if the value lies beyond it.
     pub(super) fn at(&self, value: f64) -> f64 {
         self.pixel(self.scale.share(value * self.factor))
@@ -107,5 +112,14 @@ mod tests {
             let axis = FigureAxis::new(&stale, &values, (10.0, 200.0));
             assert_eq!(axis.interval(&estimate), Some((axis.at(0.0), 200.0)));
         }
+    }
+
+    /// If this fails, a logarithmic axis passes for a linear one, or the other way round.
+    #[test]
+    fn only_a_logarithmic_axis_has_a_remark() {
+        let stale = FigureDefinition::named("stale").unwrap();
+        let remark = |values: &[f64]| FigureAxis::new(&stale, values, (10.0, 200.0)).remark();
+        assert_eq!(remark(&[0.0001, 0.0002, 0.001, 0.2]), Some("log scale"));
+        assert_eq!(remark(&[0.1, 0.15, 0.2]), None);
     }
 }

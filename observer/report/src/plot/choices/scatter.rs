@@ -40,14 +40,18 @@ pub(super) fn draw(
     let across = FigureAxis::new(x, &values(0), (left + 12.0, right - 10.0));
     // The lowest points need a line of room below them for their labels.
     let up = FigureAxis::new(y, &values(1), (bottom - 22.0, top));
+    let axis_label = |figure: &FigureDefinition<'_>, axis: &FigureAxis| match axis.remark() {
+        Some(remark) => format!("{}, {remark}", heading(figure)),
+        None => heading(figure),
+    };
     let title = if first.cases.is_empty() {
-        format!("({letter}) {}", heading(y))
+        format!("({letter}) {}", axis_label(y, &up))
     } else {
-        format!("({letter}) {} ({})", heading(y), first.label())
+        format!("({letter}) {} ({})", axis_label(y, &up), first.label())
     };
     let title = sheet.clip(&title, TEXT, right - edge);
     sheet.text((edge, head + 12.0), &title, TextAnchor::Start, TEXT);
-    let below = sheet.clip(&heading(x), TEXT, right - edge);
+    let below = sheet.clip(&axis_label(x, &across), TEXT, right - edge);
     sheet.text((right - 10.0, foot - 12.0), &below, TextAnchor::End, TEXT);
     for (at, name) in up.ticks() {
         sheet.line(&[(left, at), (right - 10.0, at)], GRID, 1.0);
