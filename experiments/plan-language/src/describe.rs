@@ -212,4 +212,11 @@ mod tests {
              every 2 s from 9 s to 15 s: n3 pauses, for 1 s"
         );
     }
+
+    /// If this fails, the set-up hides why a store with R = W = 1 has no stale reads.
+    #[test]
+    fn the_store_names_a_coordinator_other_than_the_node_that_is_asked() {
+        let plan = quickstart(&["replication.coordinator=first"]);
+        assert!(store(&plan).contains(&"a key's first replica coordinates".to_owned()));
+    }
 }
