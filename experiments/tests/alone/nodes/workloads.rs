@@ -49,7 +49,7 @@ fn each_planted_mistake_fails_with_its_evidence() {
         ("lin-kv refuses-but-writes", "certainly had no effect"),
         ("kafka local-offsets", "has two messages"),
         ("kafka skips", "skipped the message 1"),
-        ("kafka drops", "skipped the message 6"),
+        ("kafka drops", "skipped the message 8"),
         ("kafka commits-ahead", "No client has committed"),
         ("txn-rw-register aborted-read", "(G1a)"),
         ("txn-rw-register intermediate-read", "(G1b)"),
