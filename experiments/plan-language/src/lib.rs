@@ -34,6 +34,7 @@ pub mod shard;
 mod sim_options;
 pub mod source;
 pub mod starter;
+mod store_model;
 mod time_scale;
 pub mod vary;
 pub mod workload;
@@ -45,7 +46,7 @@ pub use source::builtin::builtin;
 pub use source::builtin::is_built_in;
 pub use source::layers::with_settings;
 pub use source::short_forms::{Goal, MetricName, SweepAxis};
-pub use source::short_forms::{change, value};
+pub use source::short_forms::{change, split_figures, value};
 pub use vary::backend_choice::BackendChoice;
 pub use vary::{Cell, Sweep};
 

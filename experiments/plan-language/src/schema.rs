@@ -12,12 +12,14 @@ use super::Plan;
 use super::backends::BACKENDS;
 use crate::faults::machine::MachineFault;
 use crate::faults::members::MemberChange;
+use crate::faults::roles::with_stand_ins;
 use crate::keys::DEFAULT_KINDS;
 use crate::workload;
 use schemars::generate::SchemaSettings;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
+use tidemark_console::diagnostic::error::PlanError;
 use tidemark_core::registry::{Entry, current_name, former_name};
 use tidemark_network::{PlanSection, RuleSpec};
 use tidemark_replica::{
@@ -73,6 +75,18 @@ pub(super) fn table(key: &str, kind: Option<&str>) -> Option<Value> {
     schema["$defs"] = definitions.into();
     remove_nulls(&mut schema);
     Some(schema)
+}
+
+/// Checks the keys and values of a single fault, as those of a plan's first `[[fault]]` are checked.
+#[must_use]
+pub fn check_fault(table: &Map<String, Value>) -> Vec<PlanError> {
+    let schema = json!({
+        "type": "object",
+        "properties": { "fault": whole()["properties"]["fault"] },
+        "$defs": whole()["$defs"],
+    });
+    let plan = json!({ "fault": [table] });
+    validation::check(&schema, &with_stand_ins(&plan))
 }
 
 /// The schema of a plan file, which may extend another plan and only say what differs.

@@ -4,6 +4,7 @@ mod as_written;
 mod axis;
 pub(crate) mod backend_axis;
 pub(crate) mod backend_choice;
+mod blame;
 mod check;
 mod name;
 mod seeds;
@@ -379,10 +380,23 @@ impl UnresolvedPlan {
                 }
             }
         }
+        let changes: Vec<_> = early.iter().chain(&late).collect();
+        let errors_without = |index: usize| {
+            let mut early = early.clone();
+            let mut late = late.clone();
+            match index.checked_sub(early.len()) {
+                Some(late_index) => late.remove(late_index),
+                None => early.remove(index),
+            };
+            let plan = self.plan_with_overrides(backend, &early, &late);
+            plan.err().map(|errors| errors.0).unwrap_or_default()
+        };
         let note = format!("this is the cell “{}”", name.label);
         let plan = self
             .plan_with_overrides(backend, &early, &late)
-            .map_err(|errors| errors.within(&note))?;
+            .map_err(|errors| {
+                blame::point_at_cases(errors, &changes, errors_without).within(&note)
+            })?;
         Ok(name.cell(backend, plan))
     }
 }

@@ -62,6 +62,16 @@ impl PlanError {
         }
     }
 
+    /// Adds a line to the advice on fixing the mistake.
+    #[must_use]
+    pub fn and_help(self, line: &str) -> Self {
+        let help = match &self.help {
+            Some(help) => format!("{help}\n{line}"),
+            None => line.to_owned(),
+        };
+        self.help(help)
+    }
+
     /// Marks the key as wrong, not its value.
     #[must_use]
     pub fn of_key(self) -> Self {
@@ -109,11 +119,14 @@ pub struct LocatedError {
 }
 
 impl PlanErrors {
-    /// Sets the origin of every error that has none yet to `part`, which names the part of the plan that the errors are in.
+    /// Adds `part` to the origin of every error. It names the part of the plan that the errors are in.
     #[must_use]
     pub fn within(mut self, part: &str) -> Self {
         for located in &mut self.0 {
-            located.origin.get_or_insert_with(|| part.to_owned());
+            located.origin = Some(match located.origin.take() {
+                Some(origin) => format!("{origin}\n{part}"),
+                None => part.to_owned(),
+            });
         }
         self
     }
@@ -223,6 +236,25 @@ impl Diagnostic for Excerpt<'_> {
 /// The choice that `word` was probably meant to be, if one is similar enough.
 #[must_use]
 pub fn meant<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    most_similar(word, choices, MIN_SIMILARITY)
+}
+
+/// Like [`meant`], but only for a slip of the finger. Use it where `word` may be a real word that means something else, as `duration`
+/// does beside `direction`.
+#[must_use]
+pub fn meant_closely<'a>(
+    word: &str,
+    choices: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
+    most_similar(word, choices, CLOSE_SIMILARITY)
+}
+
+/// The choice that is most similar to `word`, if its similarity is above `threshold`.
+fn most_similar<'a>(
+    word: &str,
+    choices: impl IntoIterator<Item = &'a str>,
+    threshold: f64,
+) -> Option<&'a str> {
     let word = word.to_lowercase();
     let length = word.chars().count();
     // The edit distance is slow to compute, so rule out choices first: each letter of the longer word costs an edit, unless both words
@@ -234,7 +266,7 @@ pub fn meant<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> Opti
             .count()
             .min(length);
         choice.starts_with(&word)
-            || shared as f64 >= MIN_SIMILARITY * length.max(choice.chars().count()) as f64
+            || shared as f64 >= threshold * length.max(choice.chars().count()) as f64
     };
     let rated = choices.into_iter().filter(may_be_close).map(|choice| {
         let is_prefix = word.len() > 2 && choice.starts_with(&word);
@@ -242,7 +274,7 @@ pub fn meant<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> Opti
         (choice, if is_prefix { 1.0 } else { similarity })
     });
     let best = rated.max_by(|(_, left), (_, right)| left.total_cmp(right));
-    best.filter(|(_, similarity)| *similarity > MIN_SIMILARITY)
+    best.filter(|(_, similarity)| *similarity > threshold)
         .map(|(choice, _)| choice)
 }
 
@@ -252,3 +284,5 @@ const MAX_RENDERED: usize = 10;
 const MAX_LISTED: usize = 100;
 /// How similar two words must be for one to be suggested for the other; 1 means equal.
 const MIN_SIMILARITY: f64 = 0.55;
+/// The similarity that a slip of the finger leaves: one wrong letter in four is above it.
+const CLOSE_SIMILARITY: f64 = 0.7;

@@ -30,7 +30,8 @@ pub struct RoleHolders {
 
 impl RoleFault {
     /// The name that the fault has if the plan gives it none. It says what the fault does, such as `the leader crashes`.
-    pub(crate) fn default_name(&self) -> Option<String> {
+    #[must_use]
+    pub fn default_name(&self) -> Option<String> {
         default_name(&self.table)
     }
 
@@ -142,18 +143,10 @@ impl Fault {
 /// Rewrites the roles in the plan's faults: `leader` becomes `the leader`, and `follower` becomes `a follower`, unless a site or zone
 /// has that name. Also gives each such fault a unique default name.
 pub(crate) fn spell_out(plan: &mut Value) {
-    let lists = ["/cluster/sites", "/cluster/zones"]
-        .map(|list| plan.pointer(list).and_then(Value::as_array));
-    let sites = Vec::from_iter(lists.into_iter().flatten().flatten().cloned());
+    let cluster = plan.get("cluster").cloned().unwrap_or_default();
     let mut taken = BTreeSet::new();
     for table in fault_tables(plan) {
-        rename(table, &mut |name| {
-            if sites.contains(&name.into()) {
-                return None;
-            }
-            let (_, role) = ROLES.iter().find(|(word, _)| *word == name)?;
-            Some((*role).to_owned())
-        });
+        spell_out_in(table, &cluster);
         if let Some(mut name) = default_name(table) {
             if !taken.insert(name.clone()) {
                 name = format!("{name} {}", taken.len() + 1);
@@ -162,6 +155,22 @@ pub(crate) fn spell_out(plan: &mut Value) {
             table.entry("name").or_insert(name.into());
         }
     }
+}
+
+/// Rewrites the roles in the table of one fault, as reading a plan does. `cluster` is the plan's table of that name.
+pub fn spell_out_in(table: &mut Options, cluster: &Value) {
+    let lists = ["sites", "zones"].map(|list| cluster[list].as_array());
+    rename(table, &mut |name| {
+        if lists
+            .iter()
+            .flatten()
+            .any(|sites| sites.contains(&name.into()))
+        {
+            return None;
+        }
+        let (_, role) = ROLES.iter().find(|(word, _)| *word == name)?;
+        Some((*role).to_owned())
+    });
 }
 
 /// The plan's table with placeholder nodes in the faults that name a role, such as `leader`.

@@ -5,7 +5,7 @@ use crate::keys::{GOAL, ORACLE, REPORT};
 use crate::schema::sweep_schema::{goals, oracles as schema};
 use crate::schema::validation;
 use crate::source::layers::Layers;
-use crate::source::short_forms::{self, choices};
+use crate::source::short_forms;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -171,17 +171,9 @@ pub(crate) fn checked<T: DeserializeOwned + Default>(
 
 /// The error for a `name` that no metric has, with a suggestion.
 fn no_metric(path: Path, name: &str) -> PlanError {
-    let parts = FigureName::parse(name);
-    if parts.site.is_some()
-        && parts.phase.is_none()
-        && let Err(why) = name.parse::<short_forms::MetricName>()
-    {
-        return PlanError::new(path.clone(), format!("{path} is {name:?}, but {why}"));
-    }
-    let names = FigureDefinition::known().map(|metric| metric.name);
-    let reason = format!("{path} is {name:?}, but no metric has that name");
-    // Reversed, so that the first of several names with the same beginning is suggested.
-    suggested(PlanError::new(path, reason), name, names.rev()).help(choices())
+    let why = name.parse::<short_forms::MetricName>().err();
+    let why = why.unwrap_or_else(|| "no metric has that name".to_owned());
+    PlanError::new(path.clone(), format!("{path} is {name:?}, but {why}"))
 }
 
 /// Returns an error if `metric` is about a phase that no run with these `faults` can have.

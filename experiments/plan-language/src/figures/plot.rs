@@ -3,8 +3,9 @@
 use super::oracle;
 use crate::keys::{BACKEND, PLOT};
 use crate::schema::sweep_schema::plots as schema;
+use crate::source::figure_names::suggestions;
 use crate::source::layers::Layers;
-use crate::source::short_forms::{MetricName, similar_metrics};
+use crate::source::short_forms::MetricName;
 use std::collections::BTreeSet;
 use std::str::FromStr;
 use tidemark_console::diagnostic::error::PlanError;
@@ -60,12 +61,7 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
         && let Err(no_axis) = axis_named(axes, x)
     {
         let figure = x.parse::<MetricName>().map_err(|_| {
-            let meant = similar_metrics(x).join(" or ");
-            let example = if meant.is_empty() {
-                "bytes_per_operation"
-            } else {
-                &meant
-            };
+            let example = suggestions(x).unwrap_or_else(|| "bytes_per_operation".to_owned());
             let reason = format!("is {x:?}, but {no_axis}, or time, or a figure such as {example}");
             PlotError::new("x", reason)
         })?;

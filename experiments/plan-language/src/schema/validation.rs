@@ -1,16 +1,21 @@
 //! Checks the keys, kinds and values of a plan against its schema, and says how to fix each mistake.
 
+mod remedies;
 mod unknown_key;
+mod wrong_value;
 
 use super::form::{alternatives, fits, kind, meaning, required, shown, wanted, words};
+use remedies::{meant_word, synonyms};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use tidemark_console::diagnostic::error::{PlanError, meant};
+use tidemark_console::diagnostic::error::{PlanError, meant_closely};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
 use tidemark_core::id::NodeId;
 use tidemark_core::skew::Offset;
 use tidemark_core::span::{Period, Span};
 use tidemark_network::selector::LinkPattern;
+use unknown_key::UnknownKey;
+use wrong_value::{means_nothing, wrong_value};
 
 /// Checks a value against a schema, and returns every mistake.
 pub(crate) fn check(schema: &Value, value: &Value) -> Vec<PlanError> {
@@ -58,7 +63,7 @@ impl<'a> SchemaValidator<'a> {
             .filter(|form| fits(form, value))
             .collect();
         if fitting.is_empty() {
-            self.errors.push(type_error(&forms, value, path));
+            self.errors.push(wrong_value(&forms, value, path));
             return;
         }
         match value {
@@ -68,7 +73,7 @@ impl<'a> SchemaValidator<'a> {
                     self.visit(&fitting[0]["items"], item, &path.index(index));
                 }
             }
-            Value::String(text) => self.visit_string(&fitting, text, path),
+            Value::String(text) => self.visit_string(&forms, text, path),
             Value::Number(number) => self.visit_number(fitting[0], number, path),
             Value::Null | Value::Bool(_) => {}
         }
@@ -133,17 +138,22 @@ impl<'a> SchemaValidator<'a> {
             .filter(|key| !keys.contains_key(key.as_str()))
             .collect();
         for key in &unknown {
-            self.report_unknown_key(key, &keys, path);
+            self.report_unknown_key(&UnknownKey {
+                key,
+                table: path,
+                kind: kind(form),
+                known: &Vec::from_iter(keys.keys().copied()),
+            });
         }
         let needed = parts.iter().flat_map(|part| required(part));
         // A required key that was only misspelled has been reported as unknown already.
         let missing: Vec<_> = needed
             .filter(|key| !fields.contains_key(*key))
-            .filter(|key| !unknown.iter().any(|other| meant(other, [*key]).is_some()))
+            .filter(|key| !unknown.iter().any(|other| stands_for(other, key)))
             .collect();
         // If `extends` is misspelled, the missing keys would have come from the base plan.
         let has_misspelled_extends =
-            is_root(path) && unknown.iter().any(|key| meant(key, [EXTENDS]).is_some());
+            is_root(path) && unknown.iter().any(|key| stands_for(key, EXTENDS));
         if !missing.is_empty() && !has_misspelled_extends {
             self.report_missing_keys(&missing, &keys, path);
         }
@@ -211,7 +221,15 @@ impl<'a> SchemaValidator<'a> {
                     return Some(form);
                 }
                 let reason = format!("{path} has no kind {name:?}");
-                PlanError::new(path.key("kind"), reason).label(did_you_mean(name, kinds))
+                let is_in_list = matches!(path.steps(), [_, PathSegment::Index(_)]);
+                let label = match meant_word(name, &kinds) {
+                    Some(kind) => format!("did you mean `{kind}`?"),
+                    None if is_in_list && means_nothing(&fields["kind"]) => {
+                        format!("for none, write {}=[]", path.first(1))
+                    }
+                    None => "not known here".to_owned(),
+                };
+                PlanError::new(path.key("kind"), reason).label(label)
             }
             Some(other) => {
                 let reason = format!("{path}.kind is {}, but must be text", shown(other));
@@ -219,7 +237,12 @@ impl<'a> SchemaValidator<'a> {
             }
             None => {
                 let reason = format!("{path}.kind is missing");
-                PlanError::new(path.clone(), reason).label("kind is missing here")
+                match fields.keys().find(|key| stands_for(key, "kind")) {
+                    Some(key) => PlanError::new(path.key(key), reason)
+                        .of_key()
+                        .label("did you mean `kind`?"),
+                    None => PlanError::new(path.clone(), reason).label("kind is missing here"),
+                }
             }
         };
         self.errors.push(error.help(choices));
@@ -259,21 +282,32 @@ impl<'a> SchemaValidator<'a> {
                     .iter()
                     .filter_map(|form| form["properties"].as_object());
                 let keys: BTreeSet<&str> = keys.flatten().map(|(key, _)| key.as_str()).collect();
-                let unknown = fields.keys().find(|key| !keys.contains(key.as_str()));
+                let mut unknown = fields.keys().filter(|key| !keys.contains(key.as_str()));
+                // A guess at a key that the table needs anyway, such as `start` for `at`, is not why its form is unclear.
+                let is_other_key = |key: &str| {
+                    let mut rights = synonyms(key).filter(|right| keys.contains(right));
+                    rights.next().is_some_and(|right| !tags.contains(&right))
+                };
+                let likeliest = unknown.clone().find(|key| !is_other_key(key));
                 let choices = format!("choose one of: {}", tags.join(", "));
-                let error = match unknown {
+                let error = match likeliest.or_else(|| unknown.next()) {
                     Some(key) => {
-                        PlanError::new(path.key(key), format!("unknown key {}", path.key(key)))
-                            .of_key()
-                            .label(did_you_mean(key, keys))
+                        let unknown = UnknownKey {
+                            key,
+                            table: path,
+                            kind: None,
+                            known: &Vec::from_iter(keys.iter().copied()),
+                        };
+                        self.unknown_key_error(&unknown, choices)
                     }
                     None => PlanError::new(
                         path.clone(),
                         format!("{path} does not say which fault it is"),
                     )
-                    .label("one key is missing here"),
+                    .label("one key is missing here")
+                    .help(choices),
                 };
-                self.errors.push(error.help(choices));
+                self.errors.push(error);
                 None
             }
             [first, second, ..] => {
@@ -320,11 +354,14 @@ impl<'a> SchemaValidator<'a> {
         } else {
             "something is missing here"
         };
-        self.errors.push(
-            PlanError::new(path.clone(), reason)
-                .label(label)
-                .help(help.join("\n")),
-        );
+        let error = PlanError::new(path.clone(), reason);
+        let error = error.label(label).help(help.join("\n"));
+        // The kind decides which keys are needed, and a sweep or the command line may have changed it.
+        self.errors.push(if keys.contains_key("kind") {
+            error.also(path.key("kind"))
+        } else {
+            error
+        });
     }
 
     /// Checks a string against `forms`. It must be one of the words that they list, or else fit the first form that has no list of words.
@@ -334,13 +371,10 @@ impl<'a> SchemaValidator<'a> {
         if choices.contains(&text) {
             return;
         }
-        let Some(free_form) = forms.iter().find(|form| words(form).next().is_none()) else {
-            let reason = format!("{path} is {text:?}, but must be {}", wanted(forms));
-            let error = PlanError::new(path.clone(), reason);
-            self.errors.push(match meant(text, choices) {
-                Some(choice) => error.label(format!("did you mean `{choice}`?")),
-                None => error,
-            });
+        let value = Value::from(text);
+        let is_free = |form: &&&Value| words(form).next().is_none() && fits(form, &value);
+        let Some(free_form) = forms.iter().find(is_free) else {
+            self.errors.push(wrong_value(forms, &value, path));
             return;
         };
         let parse_error = match free_form["format"].as_str() {
@@ -385,37 +419,13 @@ impl<'a> SchemaValidator<'a> {
     }
 }
 
-/// The error for a value whose type fits none of `forms`, with help for two common mistakes.
-fn type_error(forms: &[&Value], value: &Value, path: &Path) -> PlanError {
-    let reason = format!("{path} is {}, but must be {}", shown(value), wanted(forms));
-    let mut error = PlanError::new(path.clone(), reason);
-    if let Some(share) = percent_as_share(value)
-        && forms.iter().any(|form| fits(form, &share))
-    {
-        error.help = Some(format!("write {share}"));
-    }
-    if value.is_object() && forms.iter().all(|form| form["type"] == "array") {
-        error.help = Some(format!("write it in double brackets: [[{path}]]"));
-    }
-    error
-}
-
-/// The share that a text like `"5%"` stands for; `None` for any other value.
-fn percent_as_share(value: &Value) -> Option<Value> {
-    let percent: f64 = value.as_str()?.strip_suffix('%')?.trim().parse().ok()?;
-    Some((percent / 100.0).into())
-}
-
 fn is_root(path: &Path) -> bool {
     path.steps().is_empty()
 }
 
-/// The label for an unknown word, which suggests the closest of `choices` if one is close.
-fn did_you_mean<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> String {
-    match meant(word, choices) {
-        Some(choice) => format!("did you mean `{choice}`?"),
-        None => "not known here".to_owned(),
-    }
+/// True if the unknown key `written` is a misspelling of `key`, or a synonym.
+fn stands_for(written: &str, key: &str) -> bool {
+    meant_closely(written, [key]).is_some() || synonyms(written).any(|right| right == key)
 }
 
 const EXTENDS: &str = "extends";

@@ -29,10 +29,15 @@ pub fn is_built_in(plan: &str) -> bool {
     plans().iter().any(|(name, _)| *name == plan)
 }
 
+/// True if `source` is the text of a built-in plan, which users cannot edit.
+pub(crate) fn is_built_in_text(source: &Source) -> bool {
+    source.name.starts_with(BUILT_IN)
+}
+
 /// Loads the short name and the text of a plan. `plan` is the name of a built-in plan, a plan file, or a folder of results.
 pub(crate) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
     if let Some((name, text)) = plans().iter().find(|(name, _)| *name == plan) {
-        let called = format!("<built-in plan {name}>");
+        let called = format!("{BUILT_IN}{name}>");
         let source = Source::new(called, (*text).to_owned(), SourceKind::File);
         return Ok(((*name).to_owned(), source));
     }
@@ -73,6 +78,7 @@ fn similar_plan(plan: &str) -> Option<String> {
     if Path::new(&file).exists() {
         return Some(file);
     }
+    let plan = plan.strip_suffix(".toml").unwrap_or(plan);
     let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, rest)| rest == plan);
     let in_folder = plan_names().into_iter().find(is_in_folder);
     in_folder
@@ -159,4 +165,6 @@ fn short_name(path: &Path) -> String {
     name.replace(char::is_control, "-")
 }
 
+/// The beginning of the name by which errors refer to the text of a built-in plan.
+const BUILT_IN: &str = "<built-in plan ";
 const MANIFEST: &str = "manifest.json";

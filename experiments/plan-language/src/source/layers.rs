@@ -1,9 +1,12 @@
 //! The layers of a plan: the plans it extends, the plan itself, `[on.<back-end>]` and `--set`, each on top of the one before.
 
+mod inheritance;
+
 use crate::schema;
 use crate::schema::validation::meanings;
 use crate::source::files::FileFinder;
 use crate::source::sources::ProtocolSources;
+use crate::source::syntax::SyntaxMistake;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -37,6 +40,14 @@ struct Layer {
     origin: Option<String>,
 }
 
+impl Layer {
+    /// Where the layer's text has the key or the value of a path of the plan; `None` if the layer does not set that whole value.
+    fn span_of(&self, path: &Path, side: KeyOrValue) -> Option<std::ops::Range<usize>> {
+        let source_path = self.source_path.join(&path.behind(&self.root)?);
+        self.source.find(&source_path, side)
+    }
+}
+
 /// A new value for a path of the plan, and where it is written.
 #[derive(Clone, Debug)]
 pub(crate) struct PlanOverride {
@@ -45,6 +56,18 @@ pub(crate) struct PlanOverride {
     source_path: Path,
     pub(crate) path: String,
     pub(crate) value: Toml,
+}
+
+impl PlanOverride {
+    /// True if `path` is the place in its source at which the change is written.
+    pub(crate) fn is_written_at(&self, path: &Path) -> bool {
+        self.source_path == *path
+    }
+
+    /// Where the change's value is in the text of its source.
+    pub(crate) fn span(&self) -> Option<std::ops::Range<usize>> {
+        self.source.find(&self.source_path, KeyOrValue::Value)
+    }
 }
 
 impl Layers {
@@ -135,8 +158,11 @@ impl Layers {
     pub(crate) fn locate(&self, errors: Vec<PlanError>) -> PlanErrors {
         let value = serde_json::to_value(&self.table).unwrap_or_default();
         let meanings = meanings(schema::whole(), &value);
-        let errors = errors.into_iter();
-        let mut errors: Vec<_> = errors
+        let with_note = |error: &PlanError| match self.inheritance_note(error, &errors) {
+            Some(note) => error.clone().and_help(&note),
+            None => error.clone(),
+        };
+        let mut errors: Vec<_> = (errors.iter().map(with_note))
             .map(|error| self.locate_error(error, &meanings))
             .collect();
         errors.sort_by(|a, b| a.place().cmp(&b.place()));
@@ -216,8 +242,7 @@ impl Layers {
     fn find(&self, path: &Path, side: KeyOrValue) -> Option<Location> {
         let layers = || self.layers.iter().enumerate().rev();
         let sets_whole_value = layers().find_map(|(index, layer)| {
-            let source_path = layer.source_path.join(&path.behind(&layer.root)?);
-            let span = layer.source.find(&source_path, side)?;
+            let span = layer.span_of(path, side)?;
             Some(Location { layer: index, span })
         });
         sets_whole_value.or_else(|| {
@@ -254,15 +279,17 @@ pub(crate) fn parse(source: &Arc<Source>) -> Result<Table, PlanErrors> {
     source.text.parse().map_err(|error: toml::de::Error| {
         let reason = error.message().replace('\n', ", ");
         let span = error.span().unwrap_or(0..0);
-        let mistake = PlanError::new(Path::default(), format!("this is not TOML: {reason}"));
+        let refuse =
+            |reason: &str| PlanError::new(Path::default(), format!("this is not TOML: {reason}"));
         let first = reason
             .contains("duplicate")
             .then(|| earlier_line_with_same_key(source, &span));
         PlanErrors(vec![LocatedError {
             source: Arc::clone(source),
-            error: match first.flatten() {
-                Some(line) => mistake.help(format!("the first one is on line {line}")),
-                None => mistake,
+            error: match (first.flatten(), SyntaxMistake::at(source, span.start)) {
+                (Some(line), _) => refuse(&reason).help(format!("the first one is on line {line}")),
+                (None, Some(mistake)) => refuse(&mistake.reason).help(mistake.remedy),
+                (None, None) => refuse(&reason),
             },
             span,
             origin: None,
@@ -308,7 +335,7 @@ pub(crate) fn parse_set(argument: &str) -> Result<PlanOverride, PlanErrors> {
     let text = text.trim_start_matches('\u{feff}');
     let Some((path, value)) = text.split_once('=') else {
         return Err(refuse(format!(
-            "--set {argument:?} is not written as key=value"
+            "--set {argument:?} is not written as key=value; write it like --set replication.r=2"
         )));
     };
     let source = source_of(text);
@@ -388,9 +415,13 @@ fn set_at_path(table: &mut Table, path: &Path, value: Toml) -> Result<(), String
                     format!("{here} has {length} elements, counted from 0, but no element {index}")
                 })?
             }
-            (Toml::Array(_), PathSegment::Key(key)) => {
+            (Toml::Array(list), PathSegment::Key(key)) => {
+                // A key that the first element lacks may rule that element out, as `loss` does beside `latency`.
+                let is_new = list.first().is_none_or(|first| first.get(key).is_none());
+                let whole = format!(", or set the whole list, like {here}=[{{ {key} = {value} }}]");
+                let whole = if is_new && is_last { &whole } else { "" };
                 return Err(format!(
-                    "{here} is a list; name an element, like {here}[0].{key}"
+                    "{here} is a list; change an element, like {here}[0].{key}{whole}"
                 ));
             }
             (other, _) => return Err(format!("{here} is {other}, not a table")),

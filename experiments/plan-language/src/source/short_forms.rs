@@ -1,11 +1,10 @@
 //! Short forms of `--set` on the command line: `--goal 'stale <= 1%'`, `--report siblings` and `--vary replication.r=1,2`.
 
+use super::figure_names;
 use std::str::FromStr;
-use tidemark_console::diagnostic::error;
-use tidemark_console::program::program;
 use tidemark_core::span::Span;
 use tidemark_metrics::definition;
-use tidemark_metrics::definition::{DURING, FRESH_AFTER, IN, Unit, Visibility};
+use tidemark_metrics::definition::{BETWEEN_FAULTS, DURING, FigureName, IN, Unit};
 use tidemark_stats::inequality::{Inequality, share};
 use tidemark_sweep::plot::THROUGHPUT;
 use tidemark_sweep::precision::Tolerance;
@@ -35,9 +34,8 @@ impl FromStr for MetricName {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        if let Some((base_metric, phase)) = text.split_once(DURING) {
+        if let Some((base_metric, phase)) = split_phase(text) {
             let Self(base_metric) = base_metric.parse()?;
-            let phase = phase.trim_matches(['“', '”', '"', ' ']);
             let name = format!("{base_metric}{DURING}{phase}");
             return match definition::FigureDefinition::named(&name) {
                 Some(_) => Ok(Self(name)),
@@ -47,11 +45,13 @@ impl FromStr for MetricName {
                 )),
             };
         }
-        if text == "throughput" {
+        if text.eq_ignore_ascii_case("throughput") {
             return Ok(Self(THROUGHPUT.to_owned()));
         }
-        let by_label = definition::FigureDefinition::known().find(|metric| metric.about() == text);
-        if let Some((base_metric, site)) = text.split_once(IN).filter(|_| by_label.is_none())
+        if let Some(name) = whole_name(text) {
+            return Ok(Self(name));
+        }
+        if let Some((base_metric, site)) = text.split_once(IN)
             && let Ok(Self(base_metric)) = base_metric.parse()
         {
             return match definition::FigureDefinition::named(&base_metric)
@@ -68,47 +68,63 @@ impl FromStr for MetricName {
                 }
             };
         }
-        let name = by_label.map_or_else(|| joined(text), |metric| metric.name.to_owned());
-        if definition::FigureDefinition::named(&name).is_some() {
-            return Ok(Self(name));
+        // The figures of a family may have a site, as in `read latency in eu`, or ` in ` may be a part of their labels.
+        let family = match text.split_once(IN) {
+            Some((family, _)) if figure_names::suggestions(text).is_none() => family,
+            Some(_) | None => text,
+        };
+        Err(figure_names::refusal(family))
+    }
+}
+
+/// Splits a list of figures at its commas, except for those within a label such as `clock distance, all actors`.
+#[must_use]
+pub fn split_figures(list: &str) -> Vec<String> {
+    let mut figures: Vec<String> = Vec::new();
+    for part in list.split(',') {
+        // The name of a phase or a site could swallow any text, so a figure that has one is complete.
+        let is_open = |last: &str| match last.parse() {
+            Ok(MetricName(name)) => FigureName::parse(&name).figure == name,
+            Err(_) => true,
+        };
+        let is_figure = |text: &str| text.parse::<MetricName>().is_ok();
+        match figures.last_mut() {
+            Some(last)
+                if !is_figure(part) && is_open(last) && is_figure(&format!("{last},{part}")) =>
+            {
+                *last = format!("{last},{part}");
+            }
+            Some(_) | None => figures.push(part.to_owned()),
         }
-        let suggestions = similar_metrics(text);
-        Err(if suggestions.is_empty() {
-            format!("there is no metric {text:?}; {}", choices())
-        } else {
-            format!(
-                "there is no metric {text:?}; did you mean {}?",
-                suggestions.join(" or ")
-            )
-        })
     }
+    figures
 }
 
-/// Suggests metrics for a `text` that names none: those whose labels have all its words, or else one with a similar name.
-pub(crate) fn similar_metrics(text: &str) -> Vec<String> {
-    let text = text.split(DURING).next().unwrap_or(text).trim();
-    let names = definition::FigureDefinition::known().map(|metric| metric.name);
-    let labels = definition::FigureDefinition::known().map(|metric| metric.about());
-    let mut suggestions: Vec<_> = labels
-        .filter(|label| text.contains(' ') && has_words(label, text))
-        .take(MAX_SUGGESTIONS)
-        .collect();
-    if suggestions.is_empty() {
-        suggestions.extend(error::meant(&joined(text), names.rev()).map(str::to_owned));
+/// Splits a text into a figure and the name of its phase; `None` if it names no phase. The phase may be worded as in a label.
+fn split_phase(text: &str) -> Option<(&str, String)> {
+    if let Some((figure, phase)) = text.split_once(DURING) {
+        return Some((figure, phase.trim_matches(['“', '”', '"', ' ']).to_owned()));
     }
-    suggestions
+    if let Some((figure, fault)) = text.split_once(" after the end of ") {
+        let fault = fault.trim().replace(['“', '”', '"'], "");
+        return Some((figure, format!("after {fault}")));
+    }
+    let figure = text.strip_suffix(BETWEEN_FAULTS)?.strip_suffix(' ')?;
+    Some((figure, BETWEEN_FAULTS.to_owned()))
 }
 
-/// A help text that lists the most common metrics, and says how to list the others.
-pub(crate) fn choices() -> String {
-    let all = definition::FigureDefinition::all();
-    let names = all.filter(|metric| metric.shown == Visibility::Always);
-    let names: Vec<_> = names.map(|metric| metric.name).collect();
-    format!(
-        "choose one of: {}, {FRESH_AFTER}50ms; `{} list` shows all metrics",
-        names.join(", "),
-        program()
-    )
+/// The name of the figure that all of `text` names, for the whole run and all sites.
+fn whole_name(text: &str) -> Option<String> {
+    let mut figures = definition::FigureDefinition::known();
+    if let Some(figure) = figures.find(|figure| figure.about() == text) {
+        return Some(figure.name.to_owned());
+    }
+    // A strategy's counter can have any name, so joining the words of `counter.retries in eu` would swallow the site.
+    let names = [joined(text), joined(&text.to_lowercase())].into_iter();
+    names
+        .filter(|_| !text.contains(IN))
+        .find(|name| definition::FigureDefinition::named(name).is_some())
+        .or_else(|| figure_names::with_words_of(text))
 }
 
 /// Joins the words of `text` into a metric's name: `fresh at 50 ms` becomes `fresh_at_50ms`.
@@ -122,12 +138,6 @@ fn joined(text: &str) -> String {
         }
     }
     words.join("_")
-}
-
-/// Whether `text` has all of these words, in any order.
-fn has_words(text: &str, words: &str) -> bool {
-    let has = |word| text.split(' ').any(|text_word| text_word == word);
-    words.split_whitespace().all(has)
 }
 
 /// An axis of a sweep: a path in the plan, and its values.
@@ -288,8 +298,6 @@ pub fn value(text: &str, unit: Unit) -> Option<f64> {
 
 /// The word that separates a goal from the cases of a sweep that it is limited to.
 const WHEN: &str = " when ";
-/// The most metrics that are suggested for an unknown name.
-const MAX_SUGGESTIONS: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -339,15 +347,16 @@ mod tests {
         for (text, part) in [
             ("stale = 1%", "neither <= nor >="),
             ("sibling <= 1%", "did you mean siblings?"),
-            (
-                "read p99 <= 20ms",
-                "did you mean read latency p99 or multi-key",
-            ),
+            ("read p99 <= 20ms", "did you mean latency_get_ok_p99_ms?"),
             ("stale <= 1ms", "write one like 1%"),
             ("stale <= 5", "write 5% or a share up to 1"),
             (
                 "lost_updates during a fault <= 1%",
                 "not computed for single phases",
+            ),
+            (
+                "counter.retries in eu <= 1",
+                "not computed for single sites",
             ),
             ("visible_p99_ms <= 20", "write one like 20ms"),
             ("goodput >= many", "write one like 2"),

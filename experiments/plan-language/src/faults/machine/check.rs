@@ -129,7 +129,10 @@ fn check_targets(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
             } else {
                 path.clone()
             };
-            let reason = check_participant(*id, &members).err()?;
+            let mut reason = check_participant(*id, &members).err()?;
+            if plan.clients().contains(id) {
+                reason = why_not_a_client(kind).to_owned();
+            }
             let reason = format!("{path} is \"{id}\", but {reason}");
             Some(PlanError::new(path, reason).also(at("cluster")))
         });
@@ -155,6 +158,16 @@ fn check_targets(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
         error.label("no node would be affected")
     });
     named.chain(repeated).chain(no_target).collect()
+}
+
+/// Says why a fault of this kind cannot hit a client that exists, and after `; ` what to do about it.
+fn why_not_a_client(kind: &FaultKind) -> &'static str {
+    match kind {
+        FaultKind::Clock(clock) if clock.steady_drift.is_none() => {
+            "the clients do not stamp their writes, so their clocks have no effect; name a node, or set versioning.kind = \"last-write\" and versioning.stamp = \"client\""
+        }
+        _ => "this fault cannot hit a client; name a node, like \"n1\"",
+    }
 }
 
 /// Checks the size of a clock fault, a slow sync or a slowdown. A clock must be wrong in exactly one way.

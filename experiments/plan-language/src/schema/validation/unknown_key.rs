@@ -1,90 +1,178 @@
 //! The error for a key that the schema does not know, with a guess at what was meant.
 
-use super::{EXTENDS, SchemaValidator, did_you_mean, is_root};
+use super::remedies::{key_advice, synonyms};
+use super::{EXTENDS, SchemaValidator, is_root};
 use crate::faults::machine::FaultKind;
 use crate::faults::members::MemberChange;
-use crate::keys::BACKEND;
+use crate::keys::{BACKEND, KIND};
 use crate::schema::form::kind;
 use serde_json::Value;
-use std::collections::BTreeMap;
-use tidemark_console::diagnostic::error::{PlanError, meant};
+use tidemark_console::diagnostic::error::{PlanError, meant_closely};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
 
+/// A key that its table does not take.
+pub(super) struct UnknownKey<'a> {
+    pub(super) key: &'a str,
+    /// The path of the table.
+    pub(super) table: &'a Path,
+    /// The table's `kind`, if it has one.
+    pub(super) kind: Option<&'a str>,
+    /// The keys that the table takes.
+    pub(super) known: &'a [&'a str],
+}
+
 impl SchemaValidator<'_> {
-    /// Reports the unknown `key` in the table at `path`, which accepts `keys`. The error also guesses what the user meant, and uses the
-    /// most specific guess that applies.
-    pub(super) fn report_unknown_key(
-        &mut self,
-        key: &str,
-        keys: &BTreeMap<&str, &Value>,
-        path: &Path,
-    ) {
-        let key_path = path.key(key);
-        let error = PlanError::new(key_path.clone(), format!("unknown key {key_path}")).of_key();
-        let file_keys = if is_root(path) { &FILE_KEYS[..] } else { &[] };
-        let known = keys.keys().chain(file_keys).copied();
-        let takes = match path.steps() {
-            [] => "a plan has".to_owned(),
-            _ => format!("{path} takes"),
-        };
-        let mut names: Vec<&str> = keys.keys().copied().collect();
-        if !file_keys.contains(&key) {
-            names.extend(file_keys);
-        }
-        let mut help = format!("{takes}: {}", names.join(", "));
-        let label = if file_keys.contains(&key) {
-            "only a plan's file can set this".to_owned()
-        // The guesses go from the most specific to the most general.
-        } else if let Some((_, path)) = KEYS_OF_OTHER_STORES.iter().find(|(word, _)| *word == key) {
-            format!("did you mean `{path}`?")
-        } else if let Some((_, word)) =
-            (SYNONYMS.iter()).find(|(word, known)| *word == key && keys.contains_key(known))
-        {
-            format!("did you mean `{word}`?")
-        } else if is_root(path) && ["n", "r", "w"].contains(&key.to_lowercase().as_str()) {
-            format!("did you mean `replication.{}`?", key.to_lowercase())
-        } else if key == "kind" && is_root(path) {
-            "name its table too, as in `versioning.kind`".to_owned()
-        } else if meant(key, known.clone()).is_some() {
-            did_you_mean(key, known)
-        } else if is_item_of(path, "network") && is_fault_key(key) {
-            help = "a rule with a beginning or an end is a fault: write it in [[fault]]".to_owned();
-            "the network's rules are always in force".to_owned()
-        } else if key == "kind" && is_item_of(path, "fault") {
-            help =
-                "write for example crash = \"n1\" instead of kind = \"crash\"\n".to_owned() + &help;
-            "faults do not take `kind`; use the fault type as the key, such as `crash`".to_owned()
-        } else if let Some(home) = self.table_with_key(key) {
-            format!("{key} belongs in {home}")
+    /// Reports an unknown key, and lists the keys that its table takes.
+    pub(super) fn report_unknown_key(&mut self, unknown: &UnknownKey<'_>) {
+        let mut names = unknown.known.to_vec();
+        let takes = if is_root(unknown.table) {
+            if !FILE_KEYS.contains(&unknown.key) {
+                names.extend(FILE_KEYS);
+            }
+            "a plan has".to_owned()
         } else {
-            "not known here".to_owned()
+            format!("{} takes", unknown.table)
         };
-        self.errors.push(error.label(label).help(help));
+        let choices = format!("{takes}: {}", names.join(", "));
+        let error = self.unknown_key_error(unknown, choices);
+        self.errors.push(error);
     }
 
-    /// Describes the table in which a misplaced key belongs, like `[client]`; `None` if no table has this key.
-    fn table_with_key(&self, key: &str) -> Option<String> {
-        let tables = self.root["properties"].as_object()?;
-        if tables.contains_key(key) {
-            return Some("the plan itself, above its first [table]".to_owned());
+    /// The error for an unknown key. Its help has the remedy if one is known, and otherwise `choices`.
+    pub(super) fn unknown_key_error(&self, unknown: &UnknownKey<'_>, choices: String) -> PlanError {
+        let path = unknown.table.key(unknown.key);
+        let error = PlanError::new(path.clone(), format!("unknown key {path}")).of_key();
+        match self.guess(unknown) {
+            Some(Guess::Label(label)) => error.label(label).help(choices),
+            Some(Guess::Advice(advice)) => error.label(NOT_KNOWN).help(advice),
+            Some(Guess::OtherKinds(kinds)) => {
+                let own_kind = unknown.kind.unwrap_or_default();
+                let label = format!("the kind {own_kind:?} does not take {}", unknown.key);
+                let kinds = kinds.join(", ");
+                let help = format!("leave it out, or choose a kind that takes it: {kinds}");
+                let error = error.label(label).help(format!("{help}\n{choices}"));
+                error.also(unknown.table.key(KIND))
+            }
+            None => error.label(NOT_KNOWN).help(choices),
         }
-        tables.iter().find_map(|(name, table)| {
-            let is_list = table.get("items").is_some();
-            let forms = self.forms(if is_list { &table["items"] } else { table });
-            let form = forms
-                .iter()
-                .find(|form| form["properties"].get(key).is_some())?;
-            let written = if is_list {
-                format!("[[{name}]]")
-            } else {
-                format!("[{name}]")
-            };
-            Some(match kind(form) {
-                Some(kind) => format!("{written} of kind {kind:?}"),
-                None => written,
-            })
-        })
     }
+
+    /// Guesses what the user meant. The guesses go from the most certain to the least.
+    fn guess(&self, unknown: &UnknownKey<'_>) -> Option<Guess> {
+        let UnknownKey {
+            key, table, known, ..
+        } = *unknown;
+        let file_keys = if is_root(table) { &FILE_KEYS[..] } else { &[] };
+        if file_keys.contains(&key) {
+            return Some(Guess::Label("only a plan's file can set this".to_owned()));
+        }
+        if is_item_of(table, "network") && is_fault_key(key) {
+            let advice = "a rule in [[network]] is always in force; to give it a beginning or an end, write it in [[fault]], with at and for";
+            return Some(Guess::Advice(advice.to_owned()));
+        }
+        let did_you_mean = |word: &str| Guess::Label(format!("did you mean `{word}`?"));
+        if let Some(synonym) = synonyms(key).find(|synonym| known.contains(synonym)) {
+            return Some(did_you_mean(synonym));
+        }
+        if let Some(advice) = key_advice(table, key) {
+            return Some(Guess::Advice(advice.to_owned()));
+        }
+        let spellings = || known.iter().chain(file_keys).copied();
+        let stem = without_affixes(key);
+        let similar = meant_closely(key, spellings()).or_else(|| meant_closely(&stem, spellings()));
+        // A key that exists elsewhere is taken for a misspelling only if little is missing: `read` is meant to be `reads`, but `keys` is
+        // not `keys_per_read`.
+        if let Some(similar) = similar.filter(|similar| similar.len() <= key.len() + 1) {
+            return Some(did_you_mean(similar));
+        }
+        self.other_kinds(unknown)
+            .or_else(|| self.other_tables(table, key))
+            .or_else(|| similar.map(did_you_mean))
+            .or_else(|| self.other_tables(table, &stem))
+    }
+
+    /// The other kinds of the same table that take the key; `None` if there are none.
+    fn other_kinds(&self, unknown: &UnknownKey<'_>) -> Option<Guess> {
+        unknown.kind?;
+        let ([PathSegment::Key(name)] | [PathSegment::Key(name), PathSegment::Index(_)]) =
+            unknown.table.steps()
+        else {
+            return None;
+        };
+        let forms = self.forms_with_key(name, unknown.key);
+        let kinds = forms.into_iter().filter_map(kind);
+        let kinds: Vec<_> = kinds.map(str::to_owned).collect();
+        (!kinds.is_empty()).then_some(Guess::OtherKinds(kinds))
+    }
+
+    /// Says in which other tables a key belongs that is written in `table`; `None` if no table is likely.
+    fn other_tables(&self, table: &Path, key: &str) -> Option<Guess> {
+        let tables = self.root["properties"].as_object()?;
+        // The schema of goals or of plots has no other tables.
+        tables.get("cluster")?;
+        if tables.contains_key(key) || FILE_KEYS.contains(&key) {
+            let label = format!("{key} belongs in the plan itself, above its first [table]");
+            return (!is_root(table)).then_some(Guess::Label(label));
+        }
+        // A key in a fault, or deep within a table, is meant to say something about that very thing.
+        if table.steps().len() > 1 {
+            return None;
+        }
+        let has_key = |name: &&str| !self.forms_with_key(name, key).is_empty();
+        let mut homes: Vec<_> = COMMON_TABLES.into_iter().filter(has_key).collect();
+        if homes.is_empty() {
+            // The options of other stores share their names with much else.
+            let names = tables.keys().map(String::as_str);
+            homes.extend(names.filter(|name| *name != "system").filter(has_key));
+        }
+        let homes: Vec<_> = homes.iter().map(|name| self.home(name, key)).collect();
+        let label = format!("{key} belongs in {}", homes.join(", or in "));
+        (!homes.is_empty()).then_some(Guess::Label(label))
+    }
+
+    /// Describes the top-level table `name` as the place of `key`, like ``[client], as `client.rate` ``.
+    fn home(&self, name: &str, key: &str) -> String {
+        let is_list = self.root["properties"][name].get("items").is_some();
+        let of_kind = match self.forms_with_key(name, key)[..] {
+            [only] => kind(only).map(|kind| format!(" of kind {kind:?}")),
+            _ => None,
+        };
+        let of_kind = of_kind.unwrap_or_default();
+        if is_list {
+            format!("[[{name}]]{of_kind}")
+        } else {
+            format!("[{name}]{of_kind}, as `{name}.{key}`")
+        }
+    }
+
+    /// The forms of the top-level table `name` that take `key`.
+    fn forms_with_key(&self, name: &str, key: &str) -> Vec<&Value> {
+        let table = &self.root["properties"][name];
+        let mut forms = self.forms(table.get("items").unwrap_or(table));
+        forms.retain(|form| form["deprecated"] != true && form["properties"].get(key).is_some());
+        forms
+    }
+}
+
+/// What an unknown key was probably meant to be.
+enum Guess {
+    /// A few words that name the right key or its table.
+    Label(String),
+    /// A sentence that says what to write instead.
+    Advice(String),
+    /// The key is right for these kinds of the same table.
+    OtherKinds(Vec<String>),
+}
+
+/// The key in lower case, and without words that only say what sort of number it holds: `num_nodes` becomes `nodes`.
+fn without_affixes(key: &str) -> String {
+    let key = key.to_lowercase();
+    let words = key.split(['_', '-']);
+    let words: Vec<_> = words.filter(|word| !AFFIXES.contains(word)).collect();
+    if words.is_empty() {
+        return key;
+    }
+    words.join("_")
 }
 
 /// True if `path` is one table of the top-level list with this name, like `network[0]`.
@@ -92,30 +180,44 @@ fn is_item_of(path: &Path, list: &str) -> bool {
     matches!(path.steps(), [PathSegment::Key(name), PathSegment::Index(_)] if name == list)
 }
 
-/// True if only a `[[fault]]` table can have this key.
+/// True if the key belongs to a fault, or is a guess at the key for a fault's beginning or end.
 fn is_fault_key(key: &str) -> bool {
-    ["at", "for", "until"].contains(&key)
+    let is_time = |key: &str| ["at", "for", "until"].contains(&key);
+    is_time(key)
+        || synonyms(key).any(is_time)
         || FaultKind::KINDS.contains(&key)
         || MemberChange::KINDS.contains(&key)
 }
 
-/// Names that other stores use for a setting, each with the path of that setting in a plan.
-const KEYS_OF_OTHER_STORES: [(&str, &str); 6] = [
-    ("replicas", "replication.n"),
-    ("replication_factor", "replication.n"),
-    ("read_quorum", "replication.r"),
-    ("write_quorum", "replication.w"),
-    ("servers", "cluster.nodes"),
-    ("clients", "client.count"),
+const NOT_KNOWN: &str = "not known here";
+/// The tables that most plans have. A misplaced key more likely belongs in one of them than in another table with the same key.
+const COMMON_TABLES: [&str; 6] = [
+    "cluster",
+    "client",
+    "replication",
+    "workload",
+    "network",
+    "fault",
 ];
-/// Wrong keys that are easy to write, each with the right key of the same table.
-const SYNONYMS: [(&str, &str); 4] = [
-    ("for", "restart_after"),
-    ("every", "period"),
-    ("interval", "period"),
-    ("delay", "latency"),
+/// Words that are often added to the key of a number.
+const AFFIXES: [&str; 16] = [
+    "num",
+    "number",
+    "of",
+    "count",
+    "ms",
+    "s",
+    "secs",
+    "seconds",
+    "ratio",
+    "rate",
+    "fraction",
+    "share",
+    "percent",
+    "pct",
+    "probability",
+    "prob",
 ];
-
 /// The top-level keys that only a plan file may have. They are removed before the rest of the file is checked as a plan.
 const FILE_KEYS: [&str; 8] = [
     EXTENDS, BACKEND, "on", "vary", "oracle", "goal", "report", "plot",

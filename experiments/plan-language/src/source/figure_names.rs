@@ -1,0 +1,363 @@
+//! Finds the figure that a typed text names. If the text stands for a family of figures, such as `t-staleness`, the error lists them.
+
+use std::collections::BTreeSet;
+use tidemark_console::diagnostic::error::meant_closely;
+use tidemark_console::program::program;
+use tidemark_metrics::definition::{FRESH_AFTER, FigureDefinition, STATISTICS, Visibility};
+use tidemark_metrics::lookup;
+
+/// Returns the name of the only figure whose name or label has the words of `text`. Capitals, punctuation and the position of a statistic
+/// such as `p99` do not matter.
+pub(super) fn with_words_of(text: &str) -> Option<String> {
+    let typed = Words::of(text);
+    let mut figures = figures(&typed);
+    figures.retain(|figure| figure.is_called(&typed));
+    match &figures[..] {
+        [only] => Some(only.name.clone()),
+        _ => None,
+    }
+}
+
+/// The error for a `text` that names no single figure. After `; `, it says which figures the user may have meant.
+pub(super) fn refusal(text: &str) -> String {
+    let typed = Words::of(text).singular();
+    let figures = figures(&typed);
+    if typed == Words::of(CATCH_UP) {
+        let related = list(&of_topic(&["time to converge"], &figures));
+        return format!(
+            "only the summary of a single run has the {CATCH_UP}; for the time until the replicas agree, choose one of: {related}"
+        );
+    }
+    let members = family(&typed, &figures);
+    if members.len() > 1 && typed.has_known_statistic() {
+        let members = list(&members);
+        return format!("there are several figures for {text:?}; choose one of: {members}");
+    }
+    let remedy = match &similar(&typed, &figures)[..] {
+        [] => choices(),
+        [only] => format!("did you mean {}?", only.name),
+        several => format!("choose one of: {}", list(several)),
+    };
+    format!("there is no metric {text:?}; {remedy}")
+}
+
+/// Lists the figures that a user may have meant by `text`; `None` if it resembles none.
+pub(crate) fn suggestions(text: &str) -> Option<String> {
+    let typed = Words::of(text).singular();
+    let figures = figures(&typed);
+    let similar = similar(&typed, &figures);
+    (!similar.is_empty()).then(|| list(&similar))
+}
+
+/// A figure, with the words by which it can be typed.
+struct Figure {
+    name: String,
+    label: String,
+    name_words: Words,
+    label_words: Words,
+}
+
+impl Figure {
+    fn of(definition: &FigureDefinition<'_>) -> Self {
+        let label = definition.about();
+        Self {
+            name: definition.name.to_owned(),
+            name_words: Words::of(definition.name),
+            label_words: Words::of(&label),
+            label,
+        }
+    }
+
+    fn is_called(&self, typed: &Words) -> bool {
+        // Some labels leave out the word "mean", which only the name has.
+        let has_statistic_of_name =
+            typed.terms == self.label_words.terms && typed.statistic == self.name_words.statistic;
+        has_statistic_of_name || [&self.name_words, &self.label_words].contains(&typed)
+    }
+
+    /// How well the figure matches the singular `terms`; `None` if it lacks one of them.
+    fn closeness(&self, terms: &[String]) -> Option<Closeness> {
+        let label = self.label_words.singular().terms;
+        let name = self.name_words.singular().terms;
+        let has_all = |words: &[String]| terms.iter().all(|term| words.contains(term));
+        if label == terms || name == terms {
+            Some(Closeness::SameWords)
+        } else if label.starts_with(terms) {
+            Some(Closeness::SameBeginning)
+        } else {
+            (has_all(&label) || has_all(&name)).then_some(Closeness::HasAllWords)
+        }
+    }
+}
+
+/// How well a figure matches some typed words, from best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Closeness {
+    SameWords,
+    SameBeginning,
+    HasAllWords,
+}
+
+/// The words of a name or a label, in lower case.
+#[derive(Clone, PartialEq, Eq)]
+struct Words {
+    /// The words that say what is measured.
+    terms: Vec<String>,
+    /// The word for a statistic, as names write it, such as `p999`. It may be a percentile that no figure has.
+    statistic: Option<String>,
+}
+
+impl Words {
+    fn of(text: &str) -> Self {
+        let text = text.to_lowercase().replace("p99.9", "p999");
+        let words = text.split(|letter: char| !letter.is_alphanumeric());
+        let mut terms = Vec::new();
+        let mut statistic = None;
+        for word in words.filter(|word| !word.is_empty()) {
+            match statistic_called(word) {
+                Some(name) if statistic.is_none() => statistic = Some(name.to_owned()),
+                Some(_) | None => terms.push(word.to_owned()),
+            }
+        }
+        Self { terms, statistic }
+    }
+
+    /// The words without the ending of a plural. The `N` that `tidemark list figures` prints for a number becomes 1.
+    fn singular(&self) -> Self {
+        let singular = |term: &String| match term.strip_suffix('s') {
+            Some(stem) if stem.len() > 2 && !stem.ends_with('s') => stem.to_owned(),
+            _ if term == "n" => "1".to_owned(),
+            _ => term.clone(),
+        };
+        Self {
+            terms: self.terms.iter().map(singular).collect(),
+            statistic: self.statistic.clone(),
+        }
+    }
+
+    /// The position of the statistic among those that runs report; `None` if there is no statistic, or runs do not report it.
+    fn statistic_rank(&self) -> Option<usize> {
+        let name = self.statistic.as_deref()?;
+        STATISTICS.iter().position(|known| known.name == name)
+    }
+
+    fn has_known_statistic(&self) -> bool {
+        self.statistic.is_none() || self.statistic_rank().is_some()
+    }
+}
+
+/// The word that names use for a statistic; `None` if `word` is no statistic.
+fn statistic_called(word: &str) -> Option<&str> {
+    let percent = word.strip_prefix('p');
+    match word {
+        "median" => Some("p50"),
+        "mean" | "average" | "avg" => Some("mean"),
+        "max" | "maximum" => Some("max"),
+        _ => percent?.parse::<u32>().is_ok().then_some(word),
+    }
+}
+
+/// Every figure with a fixed name. A figure about a numbered side or replica gets the number in `typed`, or else 1.
+fn figures(typed: &Words) -> Vec<Figure> {
+    let mut numbers = typed.terms.iter().filter_map(|term| term.parse().ok());
+    let number: u16 = numbers.next().unwrap_or(1);
+    let statistics = lookup::distributions().iter();
+    let statistics =
+        statistics.flat_map(|family| STATISTICS.map(|statistic| family.name(statistic.name)));
+    let singles = lookup::singles().map(|figure| figure.name.to_owned());
+    let patterns = singles
+        .chain(statistics)
+        .filter(|name| name.contains("_N_"));
+    let numbered = patterns.filter_map(|pattern| {
+        let name = pattern.replace("_N_", &format!("_{number}_"));
+        FigureDefinition::named(&name).as_ref().map(Figure::of)
+    });
+    let mut names = BTreeSet::new();
+    let all = FigureDefinition::known().map(Figure::of).chain(numbered);
+    all.filter(|figure| names.insert(figure.name.clone()))
+        .collect()
+}
+
+/// The figures that the singular words in `typed` stand for.
+fn family<'a>(typed: &Words, figures: &'a [Figure]) -> Vec<&'a Figure> {
+    let is_typed = |name: &&str| Words::of(name).singular().terms == typed.terms;
+    let mut topics = TOPICS.iter();
+    let mut members = match topics.find(|topic| topic.names.iter().any(is_typed)) {
+        Some(topic) => of_topic(topic.families, figures),
+        None if typed.terms.is_empty() && typed.statistic.is_none() => Vec::new(),
+        None => closest(&typed.terms, figures),
+    };
+    let has_statistic = |figure: &&Figure| figure.name_words.statistic == typed.statistic;
+    if typed.statistic.is_some() && (typed.terms.is_empty() || members.iter().any(has_statistic)) {
+        members.retain(has_statistic);
+    }
+    members
+}
+
+/// The figures of each of these families.
+fn of_topic<'a>(families: &[&str], figures: &'a [Figure]) -> Vec<&'a Figure> {
+    let members = |family: &&str| {
+        let mut named = figures.iter().filter(|figure| figure.name == *family);
+        match named.next() {
+            Some(figure) => vec![figure],
+            None => closest(&Words::of(family).singular().terms, figures),
+        }
+    };
+    families.iter().flat_map(members).collect()
+}
+
+/// The figures that match the singular `terms` best.
+fn closest<'a>(terms: &[String], figures: &'a [Figure]) -> Vec<&'a Figure> {
+    let matches = figures.iter().filter_map(|figure| figure.closeness(terms));
+    let best = matches.min();
+    let is_best = |figure: &&Figure| best.is_some() && figure.closeness(terms) == best;
+    figures.iter().filter(is_best).collect()
+}
+
+/// The family of `typed`, after each misspelt word has been corrected. Whole names are not compared, because the names of different
+/// measures can be alike, as `t_staleness` and `k_staleness` are.
+fn similar<'a>(typed: &Words, figures: &'a [Figure]) -> Vec<&'a Figure> {
+    let members = family(typed, figures);
+    if !members.is_empty() {
+        return members;
+    }
+    let spellings = figures
+        .iter()
+        .flat_map(|figure| [&figure.name_words, &figure.label_words]);
+    let topics = TOPICS.iter().flat_map(|topic| topic.names);
+    let of_topics = topics.flat_map(|name| Words::of(name).singular().terms);
+    let known = spellings.flat_map(|words| words.singular().terms);
+    let mut known: Vec<_> = known.chain(of_topics).collect();
+    // Of several words that begin with the typed one, the last is chosen. That should be the shortest.
+    known.sort_by_key(|word| std::cmp::Reverse(word.len()));
+    let corrected = |term: &String| {
+        let alike = known.iter().map(String::as_str);
+        let alike = alike.filter(|word| word.chars().next() == term.chars().next());
+        meant_closely(term, alike).unwrap_or(term).to_owned()
+    };
+    let corrected = Words {
+        terms: typed.terms.iter().map(corrected).collect(),
+        statistic: typed.statistic.clone(),
+    };
+    family(&corrected, figures)
+}
+
+/// The labels of these figures, in quotes. Of a large family, only the most common figures are listed.
+fn list(figures: &[&Figure]) -> String {
+    let mut listed: Vec<_> = figures.iter().take(MAX_LISTED).collect();
+    // Keep the statistics of one distribution together, and in their usual order.
+    listed.sort_by_key(|figure| {
+        let is_relative = |other: &&Figure| other.label_words.terms == figure.label_words.terms;
+        let first_relative = figures.iter().position(is_relative);
+        (first_relative, figure.name_words.statistic_rank())
+    });
+    let labels = listed.iter().map(|figure| format!("\"{}\"", figure.label));
+    let labels = Vec::from_iter(labels).join(", ");
+    match figures.len() - listed.len() {
+        0 => labels,
+        more => format!("{labels}, or {more} more from `{} list figures`", program()),
+    }
+}
+
+/// A help text that lists the most common figures, and says how to list the others.
+fn choices() -> String {
+    let common = FigureDefinition::all().filter(|figure| figure.shown == Visibility::Always);
+    let names: Vec<_> = common.map(|figure| figure.name).collect();
+    format!(
+        "choose one of: {}, {FRESH_AFTER}50ms, or a strategy's counter.NAME; `{} list figures` shows all",
+        names.join(", "),
+        program()
+    )
+}
+
+/// A subject of reports or of the manual, whose figures have other words in their labels.
+struct Topic {
+    names: &'static [&'static str],
+    /// The name of each figure, or the words that the labels of a family have in common.
+    families: &'static [&'static str],
+}
+
+const TOPICS: &[Topic] = &[
+    Topic {
+        names: &["missed writes"],
+        families: &["k-staleness"],
+    },
+    Topic {
+        names: &["staleness"],
+        families: &["stale", "t_staleness_p99_ms", "k_staleness_p99"],
+    },
+    Topic {
+        names: &["stale rate", "stale read rate", "stale fraction"],
+        families: &["stale"],
+    },
+    Topic {
+        names: &["freshness", "fresh", "fresh reads"],
+        families: &["fresh at"],
+    },
+    Topic {
+        names: &["consistency", "inconsistency"],
+        families: &["stale", "keys_linearizable", "inconsistency window"],
+    },
+    Topic {
+        names: &["linearizable", "linearizability"],
+        families: &["keys_linearizable", "gamma_positive"],
+    },
+    Topic {
+        names: &["session guarantees"],
+        families: &[
+            "read_your_writes_broken",
+            "monotonic_reads_broken",
+            "monotonic_writes_broken",
+            "writes_follow_reads_broken",
+        ],
+    },
+    Topic {
+        names: &["causality"],
+        families: &["effect_before_cause"],
+    },
+    Topic {
+        names: &["causal snapshot"],
+        families: &["non_snapshot_reads"],
+    },
+    Topic {
+        names: &["convergence", "convergence time", "divergence"],
+        families: &["keys_diverged_at_end", "keys_diverged", "time to converge"],
+    },
+    Topic {
+        names: &["conflicts"],
+        families: &["siblings", "siblings_at_end_mean"],
+    },
+    Topic {
+        names: &["crash detection", "failure detection"],
+        families: &["crashes_detected", "detection time"],
+    },
+    Topic {
+        names: &["false alarms"],
+        families: &["false_positives_per_minute", "false positive duration"],
+    },
+    Topic {
+        names: &["errors", "error rate", "success rate", "uptime"],
+        families: &["availability", "reads_available", "writes_available"],
+    },
+    Topic {
+        names: &["throughput"],
+        families: &["served_load"],
+    },
+    Topic {
+        names: &["response time"],
+        families: &["read latency", "write latency"],
+    },
+    Topic {
+        names: &["data loss", "durability"],
+        families: &["lost_writes"],
+    },
+    Topic {
+        names: &["merkle", "merkle repair"],
+        families: &["anti-entropy"],
+    },
+];
+
+/// A row in the summary of a run that is no figure.
+const CATCH_UP: &str = "time to catch up";
+/// The most figures that an error lists: the statistics of two distributions.
+const MAX_LISTED: usize = 12;
