@@ -53,7 +53,7 @@ use tidemark_history::manifest::Manifest;
 use tidemark_metrics::hlog;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::Oracle;
-use tidemark_plan_language::{Plan, to_toml};
+use tidemark_plan_language::{Plan, is_built_in, to_toml};
 use tidemark_sweep::overlay::{OperationLatencies, PREDICT};
 
 /// The folder of one run.
@@ -125,6 +125,25 @@ impl RunFolder {
                 runs.display()
             );
         }
+        let is_file = path.extension().is_some_and(|end| end == "toml") && !path.is_dir();
+        if is_file || !path.exists() && is_built_in(&path.to_string_lossy()) {
+            let name = if is_file {
+                path.file_stem().unwrap_or_default()
+            } else {
+                path.as_os_str()
+            };
+            bail!(
+                "{} is a plan, and not the folder of a run; run it, and then name its results: results/{} or results/latest",
+                path.display(),
+                name.display()
+            );
+        }
+        ensure!(
+            path.exists(),
+            "{} is not the folder of a run: it does not exist; `{} results list` shows the results so far",
+            path.display(),
+            program()
+        );
         let mut record = folder
             .read_manifest()
             .with_context(|| format!("{} is not the folder of a run", path.display()))?;

@@ -1,5 +1,6 @@
 //! `tidemark check`.
 
+use anyhow::anyhow;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
@@ -13,7 +14,9 @@ use tidemark_analysis::record::choose_result;
 use tidemark_checker::recording::format::{self, NilMeaning, Options, PairMeaning};
 use tidemark_checker::{Verdict, model};
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
+use tidemark_console::program::{program, quoted};
 use tidemark_console::terminal::{escaped, print};
+use tidemark_plan_language::is_built_in;
 
 const AFTER_HELP: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
 The verdict is “unknown” if no read could have contradicted a write.
@@ -60,7 +63,21 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    check_history(arguments).class(ErrorClass::Check)
+    // `check` is easily taken for `plan check`.
+    let is_plan = |file: &&PathBuf| {
+        let is_toml = file.extension().is_some_and(|end| end == "toml");
+        is_toml || !file.exists() && is_built_in(&file.to_string_lossy())
+    };
+    let plan = arguments.file.as_ref().filter(is_plan).cloned();
+    let checked = check_history(arguments).map_err(|error| match plan {
+        Some(plan) => {
+            let plan = quoted(&plan.to_string_lossy());
+            let program = program();
+            anyhow!("{plan} is no history of operations; to check a plan, use `{program} plan check {plan}`")
+        }
+        None => error,
+    });
+    checked.class(ErrorClass::Check)
 }
 
 /// Checks the history, prints the result, and returns Jepsen's exit code for it.

@@ -1,5 +1,6 @@
 //! `tidemark compare`.
 
+use super::figure_list::FigureList;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_analysis::compare::{JudgedComparison, RegressionLimit};
@@ -7,7 +8,6 @@ use tidemark_analysis::exit;
 use tidemark_analysis::record::choose_result;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::terminal::{escaped, print};
-use tidemark_plan_language::MetricName;
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary;
 use tidemark_runner::run::style;
@@ -19,8 +19,8 @@ pub(super) struct Arguments {
     results: Vec<PathBuf>,
     /// The figures to compare, in place of the ones that the first result reports, like `--report stale,siblings_at_end_mean`.
     /// `tidemark list figures` has all of them.
-    #[arg(long, value_name = "FIGURE", value_delimiter = ',')]
-    report: Vec<MetricName>,
+    #[arg(long, value_name = "FIGURE")]
+    report: Vec<FigureList>,
     /// Exit with code 9 if a figure changes by more than this, like `--fail-on 'stale > +1pt'`; may be repeated.
     #[arg(long, value_name = "LIMIT")]
     fail_on: Vec<RegressionLimit>,
@@ -39,7 +39,8 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
     let results = arguments.results.iter().map(|path| choose_result(path));
     let results: Vec<_> = results.collect();
-    let judged = JudgedComparison::of(&results, &arguments.report, &arguments.fail_on);
+    let report = FigureList::joined(&arguments.report);
+    let judged = JudgedComparison::of(&results, &report, &arguments.fail_on);
     let judged = judged.class(ErrorClass::File)?;
     if arguments.json {
         print(&exit::json(&judged.comparison, &judged.verdict)?)?;

@@ -10,6 +10,7 @@ mod completions;
 mod deploy;
 pub mod exit;
 mod feed;
+mod figure_list;
 mod fuzz;
 mod kv;
 mod life;
@@ -34,6 +35,7 @@ mod shell;
 mod showdown;
 mod submit;
 mod test;
+mod tips;
 mod topic;
 mod update;
 mod why;
@@ -196,7 +198,11 @@ pub fn main() -> ExitCode {
     let arguments =
         match matches.and_then(|mut matches| Arguments::from_arg_matches_mut(&mut matches)) {
             Ok(arguments) => arguments,
-            Err(error) => return exit::misused(&error),
+            Err(error) => {
+                let words = std::env::args_os().skip(1);
+                let words = Vec::from_iter(words.map(|word| word.to_string_lossy().into_owned()));
+                return exit::misused(&tips::added_to(error, Arguments::command(), &words));
+            }
         };
     exit_code(match arguments.command {
         Command::Run(arguments) => run::execute(arguments),

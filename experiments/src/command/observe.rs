@@ -1,5 +1,6 @@
 //! `tidemark observe`.
 
+use super::figure_list::FigureList;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_analysis::name::shortened;
@@ -9,7 +10,7 @@ use tidemark_console::program::program;
 use tidemark_console::terminal::print;
 use tidemark_core::event::Milestone;
 use tidemark_live::interactive::node_selector::{newest, option};
-use tidemark_plan_language::{Goal, MetricName};
+use tidemark_plan_language::Goal;
 use tidemark_report::overview::RunOverview;
 use tidemark_report::summary::{self, RunState, Verbosity};
 use tidemark_runner::run::{OutputFormat, judge, observe, style};
@@ -22,8 +23,8 @@ pub(super) struct Arguments {
     #[arg(long = "goal", value_name = "GOAL")]
     goals: Vec<Goal>,
     /// Compare a sweep's cells on these figures instead of its own, like `--report 't-staleness p50'`. Its files stay as they are.
-    #[arg(long, value_name = "FIGURE", value_delimiter = ',')]
-    report: Vec<MetricName>,
+    #[arg(long, value_name = "FIGURE")]
+    report: Vec<FigureList>,
     /// Print a sweep's whole summary, also if it is longer than 40 lines.
     #[arg(long)]
     verbose: bool,
@@ -50,7 +51,12 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     match results_folder_if_running(&run) {
         _ if !goals.is_empty() || !report.is_empty() => {
             super::run::warn_of_doubts(goals);
-            judge(&run, goals, report, (format, verbosity))?;
+            judge(
+                &run,
+                goals,
+                &FigureList::joined(report),
+                (format, verbosity),
+            )?;
         }
         Some(out) => print_figures_so_far(&run, &out, format)?,
         None => observe(&run, (format, verbosity))?,

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use tidemark_analysis::record::{RunFolder, SweepFolder, choose_result};
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::terminal::print;
+use tidemark_plan_language::{MetricName, split_figures};
 use tidemark_report::plot::{Plot, missing_letters};
 use tidemark_sweep::plot::{AxisScale, Distribution, PaperWidth, PlotError, PlotOptions};
 
@@ -16,12 +17,7 @@ pub(super) struct Arguments {
     /// What to plot. For a sweep: figures from `tidemark list figures`, like `--y stale,availability`; by default the ones that its plan
     /// reports. For a run: figures over time, or one of its report's plots:
     /// staleness, availability, freshness, latency, siblings or clock-distance.
-    #[arg(
-        long = "metric",
-        visible_alias = "y",
-        value_name = "FIGURE",
-        value_delimiter = ','
-    )]
+    #[arg(long = "metric", visible_alias = "y", value_name = "FIGURE")]
     y: Vec<String>,
     /// The file to write, which must end in .pdf, .svg or .png.
     #[arg(long, value_name = "FILE")]
@@ -96,6 +92,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         out,
         sweep,
     } = arguments;
+    let y = &Vec::from_iter(y.iter().flat_map(|list| split_figures(list)));
     let result = &choose_result(result);
     let mut options = sweep.options();
     let has_no_plot_options = options == PlotOptions::default() && sweep.data.is_none();
@@ -117,8 +114,11 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 let plots = folder
                     .figures()
                     .and_then(|figures| folder.all_plots(&record, &figures));
-                find_plot(plots.class(ErrorClass::File)?, y)
-                    .or_else(|error| over_time.map_err(|_| error))
+                let is_figure = |name: &String| name.parse::<MetricName>().is_ok();
+                let are_figures = !y.is_empty() && y.iter().all(is_figure);
+                find_plot(plots.class(ErrorClass::File)?, y).or_else(|no_plot| {
+                    over_time.map_err(|why| if are_figures { why } else { no_plot })
+                })
             } else {
                 over_time
             }
@@ -170,7 +170,15 @@ fn find_plot(plots: Vec<Plot>, names: &[String]) -> anyhow::Result<Plot> {
     plots.into_iter().find(is_wanted).ok_or_else(|| {
         let asked = names.join(",");
         let listed = listed.join(", ");
-        anyhow!("--metric is {asked:?}, but the run has these plots: {listed}")
+        let error = format!("--metric is {asked:?}, but the run has these plots: {listed}");
+        // Figures can be plotted too, so say which ones the name may stand for.
+        match names
+            .iter()
+            .find_map(|name| name.parse::<MetricName>().err())
+        {
+            Some(why) => anyhow!("{error}; it can also be a figure, but {why}"),
+            None => anyhow!(error),
+        }
     })
 }
 

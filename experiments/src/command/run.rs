@@ -1,5 +1,6 @@
 //! `tidemark run`.
 
+use super::figure_list::FigureList;
 use super::plan::PlanOverrides;
 use super::plan_name::PlanName;
 use anyhow::anyhow;
@@ -46,8 +47,8 @@ pub(super) struct Arguments {
     max_seeds: Option<NonZeroUsize>,
     /// Compare a sweep's cells on these figures instead of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list figures`
     /// has all of them.
-    #[arg(long, value_name = "FIGURE", value_delimiter = ',')]
-    report: Vec<MetricName>,
+    #[arg(long, value_name = "FIGURE")]
+    report: Vec<FigureList>,
     /// What you require of a figure, in place of the plan's goals, like `--goal 'stale <= 1%'`; may be repeated.
     #[arg(long = "goal", value_name = "GOAL")]
     goals: Vec<Goal>,
@@ -137,7 +138,7 @@ impl Arguments {
                 .then(|| precision::set(widths))
                 .transpose()?,
             max_seeds.map(|count| format!("vary.seed.max={count}")),
-            (!report.is_empty()).then(|| MetricName::set(report)),
+            (!report.is_empty()).then(|| MetricName::set(&FigureList::joined(report))),
             (!goals.is_empty()).then(|| Goal::set(goals)),
         ];
         self.changes.sets.extend(sets.into_iter().flatten());

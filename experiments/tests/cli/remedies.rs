@@ -1,0 +1,163 @@
+//! Mistakes of newcomers. Each error must name the remedy, and the remedy must work.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use miette::GraphicalTheme;
+use std::fs;
+use tidemark_console::diagnostic::error::PlanErrors;
+use tidemark_plan_language::UnresolvedPlan;
+use tidemark_test_support::output::{spaced, tidemark};
+
+/// If this fails, the error for a mistake in a plan names no remedy, or one that is refused in turn.
+#[test]
+fn the_remedy_for_a_wrong_plan_works() {
+    // Each line has a plan with a gap, what is wrong in that gap, what the error must say, and what is then right in the gap.
+    // Without the last, the error's own words must be right.
+    let cases = r#"
+        [[fault]];at = "2s";loss = 0.1;@ | duration = "3s" | did you mean `for`? | for = "3s"
+        [[fault]];at = "2s";crash = "n2";@ | duration = "3s" | did you mean `restart_after`? | restart_after = "3s"
+        [[fault]];at = "2s";pause = "n2";@ | restart_after = "3s" | for = "3s"
+        [[fault]];crash = "n2";@ = "2s" | start | did you mean `at`? | at
+        [[fault]];start = "2s";@ = "n2" | kill | did you mean `crash`? | -
+        [[fault]];at = "2s";@ | type = "crash";node = "n1" | crash = "n1"
+        [[fault]];at = "2s";for = "1s";@ | isolate = "n1" | partition = { isolate = "n1" }
+        [[fault]];at = "2s";for = "1s";@ | partition = ["n1", "n2"] | partition = { isolate = ["n1","n2"] }
+        [[fault]];at = "2s";for = "1s";@ | partition = [["n1"], ["n2"]] | partition = { groups = [["n1"],["n2"]] }
+        [[fault]];at = "2s";for = "1s";@ | clock = "n1" | clock = { node = "n1", offset = "200ms" }
+        [sim];service = "1ms";[[fault]];at = "2s";for = "1s";@ | slow = "n2" | slow = { node = "n2", factor = 10 }
+        @;[[fault]];at = "2s";for = "1s";clock = { node = "c1", offset = "1s" } | seed = 1 | versioning.stamp = "client" | versioning = { kind = "last-write", stamp = "client" }
+        [[network]];@ | latency = "50ms" | latency = { constant = "50ms" }
+        [[network]];latency = @ | { mean = "5ms" } | { uniform = { from = "1ms", to = "5ms" } }
+        [[network]];loss = 0.1;@ | from = "n1";to = "n2" | links = ["n1 -> n2"]
+        [[network]];@ = 0.1 | loss_rate | did you mean `loss`? | loss
+        [replication];r = @ | "2" | write 2, without quotes | 2
+        [replication];r = @ | "majority" | did you mean `quorum`? | "quorum"
+        [replication];r = @ | "many" | or a whole number | 2
+        [client];failover = @ | yes | write true | true
+        [client];failover = @ | "yes" | write true, without quotes | true
+        [client];timeout = @ | 5 s | "5s"
+        [workload];reads = @ | 90% | write the share 0.9 | 0.9
+        [workload];@ = 0.9 | read_ratio | did you mean `reads`? | reads
+        @ | workload.rate = 90 | `client.rate` | client.rate = 90
+        @ | num_nodes = 4 | `cluster.nodes` | cluster.nodes = 4
+        @ | duration: "30s" | key = "value" | duration = "30s"
+        @ | seeds = 5 | seed = { count = 5 } under [vary] | vary.seed = { count = 5 }
+        @ | [sweep];r = [1, 2] | "replication.r" = [1, 2] | [vary];"replication.r" = [1, 2]
+        @ | repair = "none" | repair=[]
+        @ | report = "stale" | report = ["stale"]
+        @ | goal = "stale <= 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
+        [[repair]];kind = @ | "merkle" | did you mean `anti-entropy`? | "anti-entropy"
+        [vary];@ | "replication.r" = ["1..3"] | "replication.r" = [1, 2, 3]
+        [vary.keys];even = {};popular = { @ } | workload.kind = "zipf" | "workload.kind" = "zipf"
+        repair = [];[vary.log];no = {};yes = { @ } | "replication.kind" = "raft" | replication = { kind = "raft", n = 3, timeout = "500ms" }
+        @;duration = "5s" | seed = 1 | fault=[]
+    "#;
+    for case in cases.trim().lines() {
+        let parts = Vec::from_iter(case.trim().split(" | "));
+        let [plan, wrong, said, ..] = parts[..] else {
+            panic!("{case} is incomplete");
+        };
+        let error = refusal(&plan.replace('@', wrong)).unwrap_or_default();
+        assert!(error.contains(said), "{case}\n{error}");
+        let right = parts[parts.len() - 1];
+        if right != "-" {
+            assert_eq!(refusal(&plan.replace('@', right)), None, "{case}");
+        }
+    }
+}
+
+/// If this fails, an error in one cell of a sweep points at a line that is right for all other cells, or at the case of another axis.
+#[test]
+fn an_error_in_a_cell_points_at_its_case() {
+    for change in [
+        r#""workload.kind" = "clustered""#,
+        r#""cluster.nodes" = 2"#,
+        r#""replication.kind" = "raft""#,
+        r#""duration" = "5s""#,
+    ] {
+        let plan = format!(
+            r#"[vary.first];good = {{}};bad = {{ {change} }};[vary.second];slow = {{ "client.rate" = 5 }};fast = {{ "client.rate" = 9 }}"#
+        );
+        let errors = errors(&plan).unwrap();
+        for error in errors.to_string().lines() {
+            assert!(error.contains("plan.toml:4:"), "{error}");
+            assert!(error.contains("the cell “bad · slow”"), "{error}");
+        }
+    }
+}
+
+/// If this fails, a guessed flag or command gets no tip, or one that leads elsewhere.
+#[test]
+fn a_guessed_flag_or_command_leads_to_the_right_one() {
+    let folder = tempfile::tempdir().unwrap();
+    for (line, tip) in [
+        ("run quickstart --sim", "`--backend sim`"),
+        ("run quickstart sim", "`--backend sim`"),
+        ("run quickstart --duration 30", "`--set duration=30s`"),
+        ("run --time-limit quickstart", "`--set duration=30s`"),
+        ("plan check quickstart --nodes=7", "`--set cluster.nodes=7`"),
+        ("run quickstart --client.rate 9", "`--set client.rate="),
+        ("run quickstart --loss 0.1", "network=[{ loss = 0.1 }]"),
+        ("run quickstart --colour", "`--set KEY=VALUE`"),
+        ("run quickstart --bakend sim", "'--backend'"),
+        ("run quickstart replication.r=2", "`--set replication.r=2`"),
+        (
+            "run quickstart --set replication.r 2",
+            "`--set replication.r=2`",
+        ),
+        (
+            "run quickstart --seeds 1..5",
+            "--seeds takes one whole number",
+        ),
+        ("run -f plan.toml", "give <PLAN> without a flag"),
+        ("run quickstart -o here", "`--out <OUT>`"),
+        ("cluster up quickstart --duration 5m", "`--for <TIME>`"),
+        ("run", " run quickstart`"),
+        ("list --plans", " list plans`"),
+        ("list metrics", "did you mean `figures`?"),
+        ("--sim run quickstart", "flags go after the command"),
+        ("ring quickstart", " ring show quickstart`"),
+        ("sweep quickstart", "--vary"),
+        ("status", " cluster status`"),
+        ("cluster start", " cluster up quickstart`"),
+        ("plan quickstart", " plan check quickstart`"),
+        ("check quickstart", " plan check quickstart`"),
+        ("plot quickstart --out a.svg", "results/quickstart"),
+    ] {
+        let (code, said) = tidemark(folder.path(), &Vec::from_iter(line.split(' ')));
+        assert_ne!(code, Some(0), "{line}");
+        assert!(
+            said.contains(tip) && !said.contains("'-- -"),
+            "{line}: {said}"
+        );
+    }
+}
+
+/// If this fails, a tip repeats a word that holds a password.
+#[test]
+fn a_tip_repeats_no_password() {
+    let folder = tempfile::tempdir().unwrap();
+    for flag in ["--output", "--system.url", "--set"] {
+        let words = ["run", "quickstart", flag, "user:secret@host", "more"];
+        let (code, said) = tidemark(folder.path(), &words);
+        assert!(code == Some(2) && !said.contains("secret"), "{said}");
+    }
+}
+
+/// The errors of a plan that extends `quickstart` by these lines, which `;` separates; `None` if the plan is valid.
+fn errors(lines: &str) -> Option<PlanErrors> {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("plan.toml");
+    let text = format!("extends = \"quickstart\";{lines};");
+    fs::write(&file, text.replace(';', "\n")).unwrap();
+    let draft = UnresolvedPlan::read(file.to_str().unwrap(), &[]);
+    let error = draft.and_then(|draft| draft.sweep("sim")).err()?;
+    Some(error.downcast_ref::<PlanErrors>().unwrap().clone())
+}
+
+/// Like [`errors`], but as the text that a user reads, without the lines of the plan that it quotes.
+fn refusal(lines: &str) -> Option<String> {
+    let text = errors(lines)?.render(GraphicalTheme::unicode_nocolor(), 1000);
+    let own_lines = text.lines().filter(|line| !line.contains(" │ "));
+    Some(spaced(&Vec::from_iter(own_lines).join(" ")))
+}
