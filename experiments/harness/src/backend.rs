@@ -1,5 +1,6 @@
 //! What all back-ends share: a run, its progress, and faults that people add while it goes on.
 
+use crate::roles::LeaderAnswer;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::Path;
@@ -35,6 +36,11 @@ pub trait FaultTarget {
     /// Asks each node and gateway for its membership configuration, hints and partitions. Only Tidemark's own nodes answer.
     fn membership_replies(&self) -> BTreeMap<NodeId, RollReply> {
         BTreeMap::new()
+    }
+
+    /// Asks each running node whether it leads. Nodes that do not know, or do not answer in time, are left out.
+    fn leader_answers(&self) -> anyhow::Result<Vec<LeaderAnswer>> {
+        Ok(Vec::new())
     }
 
     /// The nodes and gateways that are up.

@@ -87,40 +87,12 @@ impl RoleOccurrence {
 
     /// Determines the leader from the nodes' answers, and draws a follower at random. The error says why the roles cannot be filled.
     pub fn holders(&self, seed: u64, answers: &[LeaderAnswer]) -> Result<RoleHolders, String> {
-        let nodes_where = |leads: bool| -> Vec<NodeId> {
-            let matching = answers.iter().filter(|answer| answer.leads == leads);
-            matching.map(|answer| answer.node).collect()
-        };
-        let leader = match nodes_where(true)[..] {
-            [leader] => leader,
-            [] => return Err("no node said that it leads".to_owned()),
-            [first, second, ..] => {
-                return Err(format!("both {first} and {second} said that they lead"));
-            }
-        };
-        let followers = nodes_where(false);
         let purpose = format!(
             "follower {} {}",
             self.span.name,
             nanoseconds(self.span.from)
         );
-        let drawn = below(
-            followers.len().max(1) as u64,
-            &mut random::stream(seed, &purpose, NodeId::client(1)),
-        );
-        let [_, needs_follower] = self.fault.roles();
-        match followers.get(drawn as usize) {
-            Some(follower) => Ok(RoleHolders {
-                leader,
-                follower: *follower,
-            }),
-            None if needs_follower => Err("no follower answered".to_owned()),
-            // The fault names no follower, so any node can fill that field.
-            None => Ok(RoleHolders {
-                leader,
-                follower: leader,
-            }),
-        }
+        choose_holders(&self.fault, answers, seed, &purpose)
     }
 
     /// Returns when to ask the nodes again who leads. Their answers at `now` showed no single leader, or no follower, perhaps because of an
@@ -186,6 +158,45 @@ impl RoleOccurrence {
     }
 }
 
+/// Determines the leader from the nodes' answers, and draws a follower from the random stream of `seed` and `purpose`. The error says why
+/// the roles of `fault` cannot be filled.
+pub fn choose_holders(
+    fault: &RoleFault,
+    answers: &[LeaderAnswer],
+    seed: u64,
+    purpose: &str,
+) -> Result<RoleHolders, String> {
+    let nodes_where = |leads: bool| -> Vec<NodeId> {
+        let matching = answers.iter().filter(|answer| answer.leads == leads);
+        matching.map(|answer| answer.node).collect()
+    };
+    let leader = match nodes_where(true)[..] {
+        [leader] => leader,
+        [] => return Err("no node said that it leads".to_owned()),
+        [first, second, ..] => {
+            return Err(format!("both {first} and {second} said that they lead"));
+        }
+    };
+    let followers = nodes_where(false);
+    let drawn = below(
+        followers.len().max(1) as u64,
+        &mut random::stream(seed, purpose, NodeId::client(1)),
+    );
+    let [_, needs_follower] = fault.roles();
+    match followers.get(drawn as usize) {
+        Some(follower) => Ok(RoleHolders {
+            leader,
+            follower: *follower,
+        }),
+        None if needs_follower => Err("no follower answered".to_owned()),
+        // The fault names no follower, so any node can fill that field.
+        None => Ok(RoleHolders {
+            leader,
+            follower: leader,
+        }),
+    }
+}
+
 /// Describes one of the `others` that collides with `new` on the same node at the same time; `None` if there is none. Such faults cannot
 /// overlap, because the end of either would end both.
 pub fn collision<'a>(
@@ -210,6 +221,7 @@ fn span_of(plan: &Plan, rule: &RuleSpec) -> anyhow::Result<FaultSpan> {
         .context("the fault has no time")
 }
 
-const ASK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long to wait before the nodes are asked again who leads.
+pub const ASK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a fault that targets the leader or a follower waits for exactly one node to lead, before it is skipped.
-const ELECTED_WITHIN: Duration = Duration::from_secs(15);
+pub const ELECTED_WITHIN: Duration = Duration::from_secs(15);

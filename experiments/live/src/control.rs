@@ -13,15 +13,28 @@ use tidemark_core::wire::{
     ClusterFaultReply, ClusterFaultRequest, ClusterHealReply, ClusterHealRequest,
     ClusterNoteRequest, ClusterStatusReply, ClusterStatusRequest,
 };
+use tidemark_harness::roles::{ASK_INTERVAL, ELECTED_WITHIN};
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tokio::runtime::{Builder, Runtime};
+use tokio::time::{Instant, sleep};
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 
-/// Adds a fault.
+/// Adds a fault. If it names the leader or a follower during an election, this waits for the outcome, as a plan's fault does.
 pub fn fault(out: &Path, request: ClusterFaultRequest) -> anyhow::Result<ClusterFaultReply> {
-    call(out, async |mut cluster| cluster.fault(request).await)
+    call(out, async move |mut cluster| {
+        let deadline = Instant::now() + ELECTED_WITHIN;
+        loop {
+            // The waiting is done here, because the cluster must end its other faults on time meanwhile.
+            match cluster.fault(request.clone()).await {
+                Err(status) if status.code() == Code::Aborted && Instant::now() < deadline => {
+                    sleep(ASK_INTERVAL).await;
+                }
+                reply => return reply,
+            }
+        }
+    })
 }
 
 /// Ends every fault.

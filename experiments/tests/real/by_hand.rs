@@ -368,11 +368,11 @@ fn a_fault_is_refused_as_in_a_plan_and_the_cluster_stays_up() {
         (
             "latence = 3",
             "",
-            &["unknown key \"latence\"", "latency, round-trip, regions"],
+            &["unknown key latence", "did you mean `latency`?"],
         ),
         ("loss = ", "", &["cannot be read", "write it like"]),
         ("loss = 1, at = \"1s\"", "", &["at is given", "starts now"]),
-        ("loss = 1", "soon", &["\"soon\" is not a duration"]),
+        ("loss = 1", "soon", &["\"soon\", which is not a duration"]),
         ("crash = \"n9\"", "", &["crash is \"n9\"", "n1 to n3"]),
         ("power_loss = \"n2\"", "", &["is not possible", "crash"]),
         (
@@ -383,7 +383,7 @@ fn a_fault_is_refused_as_in_a_plan_and_the_cluster_stays_up() {
         (
             "pause = \"n2\", whenever = 3",
             "",
-            &["unknown key \"whenever\"", "pause takes"],
+            &["unknown key whenever", "the fault takes"],
         ),
         (
             "loss = 1 }\nb = { c = 1",

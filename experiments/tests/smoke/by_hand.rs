@@ -71,6 +71,65 @@ fn a_replaced_host_is_no_longer_named_as_a_replica() {
     });
 }
 
+/// If this fails, a fault by hand cannot name a role as a plan's fault can, or it hits a node that does not have the role.
+#[test]
+fn a_fault_by_hand_finds_the_leader_and_a_follower() {
+    let cluster = up(
+        "raft --set cluster.nodes=5 --set replication.n=5 --set replication.partitions=1",
+        1,
+    );
+    let leading_terms = || {
+        let status = tidemark_live::control::status(&cluster.folder.path("results")).unwrap();
+        let terms = status.nodes.into_iter();
+        Vec::from_iter(terms.filter_map(|node| Some((node.roll?.leading_term?, node.name))))
+    };
+    // An election between the question and the fault would change the leader, so only a leader whose term has lasted counts.
+    let leader = || {
+        leading_terms()
+            .into_iter()
+            .max()
+            .filter(|(term, _)| *term > 0)
+    };
+    wait_for("a follower is paused while the leader stays", || {
+        let before = leader()?;
+        let said = cluster.paste("tidemark cluster fault 'pause = follower'");
+        let after = leader();
+        cluster.paste("tidemark cluster heal");
+        assert!(said.contains(" pauses"), "{said}");
+        (after? == before).then(|| assert!(!said.contains(&before.1), "{said}"))
+    });
+    wait_for("the leader crashes", || {
+        let (_, name) = leader()?;
+        let said = cluster.paste("tidemark cluster fault 'crash = \"leader\"'");
+        if said.starts_with(&format!("{name} crashes")) {
+            return Some(());
+        }
+        cluster.paste("tidemark cluster heal");
+        None
+    });
+    // The nodes are electing now, so this fault must wait for the next leader.
+    let said = cluster.paste("tidemark cluster fault 'crash = leader, every = \"1h\"'");
+    assert!(said.starts_with("the leader crashes, every 1h"), "{said}");
+    assert_eq!(leading_terms().len(), 3);
+}
+
+/// If this fails, a wrong fault by hand, or a flag that the shell lacks, gets no remedy.
+#[test]
+fn mistakes_by_hand_name_their_remedy() {
+    let cluster = up("quickstart", 1);
+    for (rule, remedy) in [
+        ("crash = leader", "name a node, like n1, or choose raft"),
+        ("loss = 0.1, duration = \"3s\"", "did you mean `for`?"),
+        ("latency = \"50ms\"", "latency = { constant = \"50ms\" }"),
+        ("partition = n1", "partition = { isolate = \"n1\" }"),
+    ] {
+        let said = cluster.paste(&format!("! tidemark cluster fault '{rule}' 2>&1"));
+        assert!(said.contains(remedy), "{rule}: {said}");
+    }
+    let said = cluster.paste("echo 'get cart --json' | tidemark shell");
+    assert!(said.contains("tidemark get cart --json`"), "{said}");
+}
+
 /// If this fails, the status shows hints that are gone, or misses some that wait.
 #[test]
 fn the_status_shows_the_hints_that_wait() {

@@ -1,6 +1,7 @@
 //! The faults that users add to a running cluster. They are written like a plan's `[[fault]]`, and checked by the same code.
 
-use super::fault_line::parse_table;
+use super::fault_line::{parse_table, read_fault};
+use super::fault_roles::bind;
 use super::repeating_fault::RepeatingFault;
 use super::service::internal;
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -10,6 +11,7 @@ use std::time::Duration;
 use tidemark_analysis::record::RunFolder;
 use tidemark_core::event::{Event, FaultSpan, FaultType};
 use tidemark_core::id::NodeId;
+use tidemark_core::registry::Options;
 use tidemark_core::span::Span;
 use tidemark_core::wire::{ClusterFaultReply, ClusterFaultRequest, StandingFault};
 use tidemark_harness::backend::FaultTarget;
@@ -19,6 +21,7 @@ use tidemark_plan_language::faults::machine::{
     FaultKind, FaultTargets, Injection, MachineFault, injections, injections_among, replace_sites,
 };
 use tidemark_plan_language::faults::members::MemberChange;
+use tidemark_plan_language::faults::roles::{RoleFault, spell_out_in};
 use tidemark_plan_language::{Fault, Plan};
 use tidemark_replica::partitioner::{MemberList, MembershipChange};
 use tidemark_store_interface::system::OWN;
@@ -85,12 +88,18 @@ impl FaultTable {
     ) -> Result<ClusterFaultReply, Status> {
         let invalid = |error: anyhow::Error| Status::invalid_argument(format!("{error:#}"));
         let (mut fault, has_end) = self.parse_fault(target.now(), request).map_err(invalid)?;
+        let mut by_role = None;
+        if let Fault::ByRole(role_fault) = fault {
+            self.check_roles(&role_fault).map_err(invalid)?;
+            fault = bind(&role_fault, target, self.plan.seed)?;
+            by_role = Some(*role_fault);
+        }
         let mut repeating = None;
         if let Fault::Machine(machine_fault) = &mut fault
             && machine_fault.every.is_some()
         {
             self.check_series(machine_fault).map_err(invalid)?;
-            repeating = RepeatingFault::split_off(machine_fault, self.plan.time_scale);
+            repeating = RepeatingFault::split_off(machine_fault, by_role, self.plan.time_scale);
         }
         let first = self.begin(fault, has_end, target).map_err(invalid)?;
         let fault = repeating
@@ -104,11 +113,10 @@ impl FaultTable {
     /// Ends the faults that have expired, and applies those that are due.
     pub(super) fn advance(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         self.expire(target)?;
-        let now = target.now();
         let due = Vec::from_iter(
             self.repeating
                 .iter_mut()
-                .filter_map(|fault| fault.take_due(now)),
+                .filter_map(|fault| fault.take_due(target, self.plan.seed)),
         );
         self.repeating.retain(|fault| !fault.is_over());
         for strike in due {
@@ -302,15 +310,27 @@ impl FaultTable {
             table.insert(length_key.to_owned(), Value::from(left.to_string()));
         }
         table.insert("at".to_owned(), Value::from(at.to_string()));
-        ensure!(
-            !matches!(Fault::try_from(table.clone()), Ok(Fault::ByRole(_))),
-            "only a fault in a plan can name the leader or a follower; name a node, like \"n2\""
-        );
+        spell_out_in(&mut table, &serde_json::to_value(&self.plan.cluster)?);
         let path = tidemark_console::diagnostic::path::Path::default();
         if let Some(error) = replace_sites(&mut table, &self.plan.spec(), &path).first() {
             bail!("{error}");
         }
-        Ok((Fault::try_from(table)?, has_end))
+        Ok((read_fault(&table)?, has_end))
+    }
+
+    /// Fails unless the store has the roles that the fault names.
+    fn check_roles(&self, fault: &RoleFault) -> anyhow::Result<()> {
+        let mut once: Options = serde_json::from_value(serde_json::to_value(fault)?)?;
+        // A plan limits how often a fault may repeat, so the repetition is checked later, by `check_series`.
+        if matches!(fault.stand_in(), Fault::Machine(_)) {
+            once.retain(|key, _| key != "every" && key != "until");
+        }
+        let fault = vec![Fault::try_from(once)?];
+        resolved(Plan {
+            fault,
+            ..self.plan.clone()
+        })
+        .map(drop)
     }
 
     /// Fails unless a plan could have this repeating fault.
@@ -351,7 +371,7 @@ impl FaultTable {
                 }
             }
             Fault::Members(_) => bail!(NOT_A_FAULT),
-            Fault::ByRole(_) => bail!("only a plan can name a role; name a node, like n1"),
+            Fault::ByRole(_) => bail!("the nodes for the fault's roles have not been chosen"),
             Fault::Rule(rule) => {
                 let number = 1 + self
                     .count_by_kind

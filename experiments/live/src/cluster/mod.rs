@@ -2,6 +2,7 @@
 
 mod controls;
 mod fault_line;
+mod fault_roles;
 mod faults;
 mod repeating_fault;
 mod service;

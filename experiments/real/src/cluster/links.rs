@@ -5,6 +5,7 @@ use super::foreign::ForeignServers;
 use super::wiring::NetworkBackend;
 use crate::node_addresses::{LinkAddresses, ask};
 use crate::process::Process;
+use crate::roles::{ask_own_nodes, ask_servers};
 use anyhow::Context as _;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,6 +14,7 @@ use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::wire::{Caller, Link, OpenRequest, RollReply, StatusReply};
 use tidemark_harness::backend::FaultTarget;
+use tidemark_harness::roles::LeaderAnswer;
 use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_plan_language::{Fault, Plan};
 use tidemark_server::Protocol;
@@ -215,6 +217,15 @@ impl FaultTarget for Cluster {
         running
             .filter_map(|(id, _)| Some((*id, ask_for_members(*id)?)))
             .collect()
+    }
+
+    fn leader_answers(&self) -> anyhow::Result<Vec<LeaderAnswer>> {
+        if self.is_foreign() {
+            let answers = ask_servers(self.store()?, self.running());
+            return Ok(self.runtime.block_on(answers));
+        }
+        let answers = ask_own_nodes(self.node_addresses(), self.running());
+        Ok(self.runtime.block_on(answers))
     }
 
     fn inject(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()> {
