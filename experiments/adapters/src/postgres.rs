@@ -3,6 +3,7 @@
 //! Reference: <https://www.postgresql.org/docs/current/runtime-config-wal.html#GUC-SYNCHRONOUS-COMMIT>.
 
 mod address;
+mod async_commit;
 mod client;
 mod connection;
 mod folder;

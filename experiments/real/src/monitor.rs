@@ -152,9 +152,9 @@ pub(crate) fn core_wait(thread: u32) -> Option<Duration> {
 }
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
-const WINDOW: Duration = Duration::from_secs(2);
+const WINDOW: Duration = Overload::WINDOW;
 /// A process that stands still for this long counts as stalled.
-pub(crate) const LONGEST_STALL: Duration = Duration::from_millis(250);
+pub(crate) const LONGEST_STALL: Duration = Overload::SHORTEST_STALL;
 /// A thread counts as overloaded if it spends this share of a measuring window waiting for a CPU core. For comparison: if every core
 /// already has a busy thread, one more busy thread waits at least a third of the time.
 const MAX_WAIT_SHARE: f64 = 0.25;

@@ -40,7 +40,7 @@ pub use limiter::{CallCounts, ServerUsage};
 pub use login::{LoginError, PasswordSource};
 pub use measurement_name::{BEAT, LeftoverData, MeasurementName};
 pub use monitoring::{
-    ClusterSurvey, ConnectionChoice, HeartbeatRead, IdentifiedValue, MeasurementRole,
+    ClusterSurvey, ConnectionChoice, HeartbeatRead, HiddenLag, IdentifiedValue, MeasurementRole,
     MonitoredCluster, MonitoredServer, SurveyWarning, SurveyedServer, UNCHECKED_SERVER,
     WritableCluster, WritePermissions,
 };

@@ -85,6 +85,19 @@ pub struct ClusterSurvey {
     pub down: Vec<String>,
     /// Further remarks for the user.
     pub notes: Vec<String>,
+    /// The known reasons why the measured lag will be shorter than the true one.
+    pub hidden_lags: Vec<HiddenLag>,
+}
+
+/// A part of the lag that a measurement cannot see, because of how the servers are set up.
+#[derive(Clone, Debug)]
+pub struct HiddenLag {
+    /// Why the part is hidden, as a clause in lower case.
+    pub cause: String,
+    /// How to measure the whole lag, as an instruction in lower case.
+    pub remedy: &'static str,
+    /// How long the part can be; `None` if no limit is known.
+    pub at_most: Option<Duration>,
 }
 
 impl SurveyedServer {
@@ -183,6 +196,8 @@ pub enum SurveyWarning {
     Note(String),
     /// A way in which the measurement may do harm. The measurement then starts only with `--force`.
     Doubt(String),
+    /// A reason why the measured lag will be too short.
+    HiddenLag(HiddenLag),
 }
 
 /// The client of a measured server, with the limiter that the measurement's calls go through.

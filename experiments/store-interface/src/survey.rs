@@ -5,7 +5,7 @@ use super::balancer::{BalancerProbe, look_behind};
 use super::limiter::ConcurrencyLimiter;
 use super::measurement_name::BEAT;
 use super::monitoring::{
-    ClusterSurvey, ConnectionChoice, LimitedServer, MeasurementRole, MonitoredCluster,
+    ClusterSurvey, ConnectionChoice, HiddenLag, LimitedServer, MeasurementRole, MonitoredCluster,
     MonitoredServer, SurveyWarning, SurveyedServer, WritePermissions,
 };
 use super::read_only::ReadOnlyCluster;
@@ -73,6 +73,7 @@ async fn survey(
         leftovers: Vec::new(),
         down: setup.down.clone(),
         notes: Vec::new(),
+        hidden_lags: Vec::new(),
     };
     let mut candidates = Vec::new();
     for (number, mut address) in (0..).zip(skip_unreachable(addresses, &mut survey.down).await) {
@@ -113,10 +114,8 @@ async fn survey(
     let heartbeat_key = prefix.clone() + BEAT;
     // The primary comes last, because its check relies on what the subscribers have reported.
     for (number, server) in servers.iter().enumerate().rev() {
-        let notes = vet(server, &survey, number, setup, &heartbeat_key).await;
-        let notes =
-            notes.with_context(|| cannot(survey.role(number), &survey.servers[number].address))?;
-        survey.notes.extend(notes);
+        let vetted = vet(server, &mut survey, number, setup, &heartbeat_key).await;
+        vetted.with_context(|| cannot(survey.role(number), &survey.servers[number].address))?;
     }
     if !survey.is_read_only {
         let primary = &servers[0].client;
@@ -160,7 +159,11 @@ fn put_primary_first(
         let is_leader = |server: &Candidate| server.surveyed.behind[0].is_leader;
         match candidates.iter().position(is_leader) {
             Some(leader) => candidates[..=leader].rotate_right(1),
-            None if setup.is_forced => survey.notes.push(NO_LEADER.to_owned()),
+            None if setup.is_forced => survey.hidden_lags.push(HiddenLag {
+                cause: NO_LEADER.to_owned(),
+                remedy: "list the leader too",
+                at_most: None,
+            }),
             None => bail!(
                 "no listed server says that it is the leader, so lags would be too short; list the leader too, or add --force to count from the first server"
             ),
@@ -332,15 +335,15 @@ fn why_not_a_replica(survey: &ClusterSurvey, replica: &SurveyedServer) -> Option
     None
 }
 
-/// Checks that the server with index `number` can play its role in the measurement, and returns notes for the user. If a check suspects
-/// that the measurement could do harm, this fails, unless `--force` was given.
+/// Checks that the server with index `number` can play its role in the measurement, and adds its findings to `survey`. If a check
+/// suspects that the measurement could do harm, this fails, unless `--force` was given.
 async fn vet(
     server: &ProbedServer,
-    survey: &ClusterSurvey,
+    survey: &mut ClusterSurvey,
     number: usize,
     setup: &WritePermissions,
     key: &str,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<()> {
     let ProbedServer { client, probe } = server;
     let SurveyedServer {
         address, behind, ..
@@ -369,10 +372,10 @@ async fn vet(
             }
         }
     }
-    let mut notes = Vec::new();
     for remark in remarks {
         match remark {
-            SurveyWarning::Note(note) => notes.push(note),
+            SurveyWarning::Note(note) => survey.notes.push(note),
+            SurveyWarning::HiddenLag(hidden) => survey.hidden_lags.push(hidden),
             SurveyWarning::Doubt(doubt) => doubts.push(doubt),
         }
     }
@@ -386,13 +389,13 @@ async fn vet(
         "{}; {safer}add --force if you are sure that this does no harm",
         doubts.join(", and ")
     );
-    notes.extend(doubts.iter().map(|doubt| {
+    survey.notes.extend(doubts.iter().map(|doubt| {
         format!(
             "--force overrode a doubt about {}: {doubt}.",
             address.place()
         )
     }));
-    Ok(notes)
+    Ok(())
 }
 
 /// The start of an error message about a server that cannot play its role, such as "db:5432 cannot be written to".
@@ -415,7 +418,8 @@ pub(super) async fn tried<T>(
     done.map_err(|refusal| anyhow!("{}", refusal.message))
 }
 
-const NO_LEADER: &str = "No listed server says that it is the leader. Lags count from the first server, and are too short by its own lag.";
+const NO_LEADER: &str =
+    "no listed server says that it is the leader, so the lag leaves out that of the first server";
 const MIN_FURTHER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -139,7 +139,7 @@ pub fn of_sweep(
 /// known. `figures` is `None` for a read-only measurement.
 pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers: &MeasuredServers) {
     for goal in &servers.goals {
-        verdict.judge(ClaimSource::Goal, goal.claim(servers));
+        goal.add_to(verdict, servers);
     }
     if let Some(figures) = figures {
         verdict.judge(ClaimSource::Check, few_failures_claim(figures, servers));
@@ -163,14 +163,17 @@ pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers:
             cause,
             "measure again when all servers are up and replicate",
         ),
-        None if servers.wait_ms().is_none() => Status::not_judged(
+        None if servers.known_p99_ms().is_none() => Status::not_judged(
             ReasonKind::TooUncertain,
             "too few writes could be followed to tell the lag of every replica",
             servers.longer_measurement(2 * FEWEST_WRITES),
         ),
         // A server that is alone was read itself, and no claim about replicas applies.
         None if !servers.has_replica() => return,
-        None => Status::held("", servers.chances()),
+        None => match &servers.hidden_lag {
+            Some(hidden) if hidden.at_most_ms.is_none() => hidden.not_judged(),
+            Some(_) | None => Status::held("", servers.chances()),
+        },
     };
     verdict.judge(
         ClaimSource::Check,

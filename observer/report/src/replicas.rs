@@ -1,8 +1,12 @@
 //! What `tidemark measure` found out about each replica, as in `servers.json`, and how that is said to people.
 
 mod goal;
+mod hidden;
+mod samples;
 
 pub use goal::{FEWEST_WRITES, LagGoal};
+pub use hidden::HiddenLag;
+pub use samples::{LagSample, LagSamples, ReplicaSamples};
 
 use crate::goals::longer_measurement;
 use crate::table::{Table, marked};
@@ -34,6 +38,12 @@ pub struct MeasuredServers {
     /// For how many seconds the measurement tracked writes to the replicas; 0 in the results of earlier releases.
     #[serde(default)]
     pub length_s: f64,
+    /// When the measurement began, in seconds since 1970; `None` in the results of earlier releases.
+    #[serde(default)]
+    pub began_unix_s: Option<f64>,
+    /// A part of the lag that the measurement is known to have missed, besides the pause between polls.
+    #[serde(default)]
+    pub hidden_lag: Option<HiddenLag>,
 }
 
 /// A server, and the requests that the measurement has sent to it. Servers behind one address have the same counts.
@@ -76,6 +86,9 @@ pub struct Replica {
     pub own: Option<ReportedLag>,
     /// Why the replica has not shown every write; `None` if it has no problem.
     pub trouble: Option<ReplicaProblem>,
+    /// The lag of each write, in their order. It is stored in a file of its own, as [`LagSamples`].
+    #[serde(skip)]
+    pub samples: Vec<LagSample>,
 }
 
 /// The time from the acknowledgement of a write to the start of the first read that returned it.
@@ -87,6 +100,9 @@ pub struct Lag {
     pub p50: LagTime,
     pub p99: LagTime,
     pub max: LagTime,
+    /// When the write with the longest lag was made, in seconds since the measurement began; `None` in the results of earlier releases.
+    #[serde(default)]
+    pub max_at_s: Option<f64>,
 }
 
 /// A percentile or the maximum of a replica's lag.
@@ -159,14 +175,31 @@ impl Replica {
 impl MeasuredServers {
     /// The replica with the greatest lag at p99, and that lag.
     pub fn slowest(&self) -> Option<(&Replica, &Lag)> {
-        let lags = self.replicas.iter();
-        let lags = lags.filter_map(|replica| Some((replica, replica.lag.as_ref()?)));
+        let lags = self.lags();
         lags.max_by(|(_, left), (_, right)| left.p99.ms.total_cmp(&right.p99.ms))
+    }
+
+    /// The replicas whose lag was measured, each with its lag.
+    fn lags(&self) -> impl Iterator<Item = (&Replica, &Lag)> {
+        let replicas = self.replicas.iter();
+        replicas.filter_map(|replica| Some((replica, replica.lag.as_ref()?)))
     }
 
     /// How long a client must wait after a write until every replica shows 99% of the writes. `None` if the lag of any replica is not known
     /// well enough.
     pub fn wait_ms(&self) -> Option<f64> {
+        Some(self.known_p99_ms()? + self.unseen_ms()?)
+    }
+
+    /// The most by which a true lag can exceed the measured one; `None` if no limit is known.
+    fn unseen_ms(&self) -> Option<f64> {
+        let hidden = self.hidden_lag.as_ref();
+        let hidden_ms = hidden.map_or(Some(0.0), |hidden| hidden.at_most_ms)?;
+        Some(hidden_ms + self.poll_ms.unwrap_or(0.0))
+    }
+
+    /// The measured p99 of the slowest replica's lag. `None` if too few writes could be followed to some replica.
+    pub(crate) fn known_p99_ms(&self) -> Option<f64> {
         let is_known = |replica: &Replica| {
             // A 99th percentile is known only if at most 1% of the writes have an unknown lag.
             let is_enough =
@@ -175,7 +208,7 @@ impl MeasuredServers {
         };
         let (_, lag) = self.slowest()?;
         let all_known = self.primary_troubles.is_empty() && self.replicas.iter().all(is_known);
-        all_known.then_some(lag.p99.ms + self.poll_ms.unwrap_or(0.0))
+        all_known.then_some(lag.p99.ms)
     }
 
     /// True if any server besides the primaries was read. A primary without replicas is read itself, and so appears in `replicas`.
@@ -222,26 +255,39 @@ impl MeasuredServers {
         }
     }
 
-    /// Sentences that say how long to wait after a write and which replica is the slowest, or why that is not known.
+    /// Sentences that say how long to wait after a write and which replica is the slowest, or why that is not known. The last says
+    /// when the lag was longest.
     pub fn verdict(&self) -> Vec<String> {
+        let mut sentences = self.advice();
+        sentences.extend(self.longest_lag());
+        sentences
+    }
+
+    fn advice(&self) -> Vec<String> {
         let troubles: Vec<_> = self.troubles().map(|(_, words)| words + ".").collect();
         if !troubles.is_empty() {
             return [
                 vec!["No wait after a write is known to be enough.".to_owned()],
                 troubles,
+                Vec::from_iter(self.hidden_lag.as_ref().map(HiddenLag::sentences)),
             ]
             .concat();
         }
-        let Some((slowest, Lag { p99, max, .. })) = self.slowest() else {
+        let Some((slowest, Lag { p99, .. })) = self.slowest() else {
             return vec!["No write could be followed, so the lag is not known.".to_owned()];
         };
         let name = &slowest.server.name;
         let is_alone = self.replicas.len() == 1;
         let who = if is_alone { name } else { "every replica" };
         let first = match self.wait_ms() {
+            None if self.unseen_ms().is_none() => "No wait after a write is known to be enough.".to_owned(),
             None => "No wait after a write is known to be enough: some writes could not be followed to every replica.".to_owned(),
             Some(0.0) => format!(
                 "There is no need to wait after a write: {who} showed 99% of the writes at once."
+            ),
+            Some(ms) if self.hidden_lag.is_some() => format!(
+                "Wait {} after a write: that covers 99% of the lags measured at {who}, and what they leave out.",
+                time(ms)
             ),
             Some(ms) if self.poll_ms.is_some() => format!(
                 "Wait {} after a write: by then, {who} had applied 99% of the primary's positions.",
@@ -253,11 +299,9 @@ impl MeasuredServers {
             ),
         };
         let mut sentences = vec![first];
+        sentences.extend(self.hidden_lag.as_ref().map(HiddenLag::sentences));
         if !is_alone && p99.ms > 0.0 {
-            sentences.push(format!(
-                "The slowest is {name}, which took up to {}.",
-                bounded(*max)
-            ));
+            sentences.push(format!("The slowest is {name}."));
         }
         sentences
     }
@@ -269,7 +313,8 @@ impl MeasuredServers {
                 server, lag, own, ..
             } = replica;
             let lag = |part: fn(&Lag) -> LagTime| {
-                lag.as_ref().map_or_else(none, |lag| bounded(part(lag)))
+                lag.as_ref()
+                    .map_or_else(none, |lag| self.lag_words(part(lag)))
             };
             let own = own
                 .as_ref()
@@ -294,7 +339,7 @@ impl MeasuredServers {
             "lag p99",
             "longest lag",
             "failed reads",
-            "store's own figure",
+            "store's own median",
         ];
         marked(heads, self.replicas.iter().map(row))
     }
@@ -400,6 +445,12 @@ impl MeasuredServers {
         versions.join(" and ")
     }
 
+    /// Formats a measured lag, with "over" if the true lag is known to be longer.
+    fn lag_words(&self, lag: LagTime) -> String {
+        let is_longer = lag.is_lower_bound || self.hidden_lag.is_some();
+        format!("{}{}", if is_longer { "over " } else { "" }, time(lag.ms))
+    }
+
     fn all_servers(&self) -> impl Iterator<Item = &Server> {
         let replicas = self.replicas.iter().map(|replica| &replica.server);
         self.primaries.iter().chain(replicas)
@@ -422,12 +473,6 @@ fn time(ms: f64) -> String {
     } else {
         milliseconds(ms)
     }
-}
-
-/// Formats a lag, with "over" before a lower bound.
-fn bounded(LagTime { ms, is_lower_bound }: LagTime) -> String {
-    let more = if is_lower_bound { "over " } else { "" };
-    format!("{more}{}", time(ms))
 }
 
 const POSITION_CAVEAT: &str =

@@ -3,6 +3,7 @@
 use crate::claim::{ClaimKind, Status};
 use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 use tidemark_stats::words::{count, counted};
 
 /// Something that makes a run differ from its plan.
@@ -412,6 +413,24 @@ impl Incident {
 }
 
 impl Overload {
+    /// The length of the periods in which waits for a core are measured.
+    #[doc(hidden)]
+    pub const WINDOW: Duration = Duration::from_secs(2);
+    /// The shortest time for which a process must stand still to count as stalled.
+    #[doc(hidden)]
+    pub const SHORTEST_STALL: Duration = Duration::from_millis(250);
+
+    /// The longest time, in milliseconds, by which this overload can have delayed one observation.
+    pub(crate) fn delay_ms(self) -> f64 {
+        match self {
+            // Shorter stalls go unnoticed, and one of them may have followed.
+            Self::Stall { ms } => ms + Self::SHORTEST_STALL.as_secs_f64() * 1e3,
+            Self::CoreWait { share } => share * Self::WINDOW.as_secs_f64() * 1e3,
+            // Only a lower bound of their delay is known.
+            Self::LateMessages { .. } => f64::INFINITY,
+        }
+    }
+
     /// Describes the overload as a clause for a message.
     fn symptom(self) -> String {
         match self {

@@ -3,8 +3,10 @@
 use crate::claim::{Appearance, Claim, Status, seemed};
 use crate::coverage::Coverage;
 use crate::incident::Incident;
+use crate::reason::NotJudgedReason;
 use serde::ser::{SerializeStruct as _, Serializer};
 use serde::{Deserialize, Serialize};
+use tidemark_stats::words::milliseconds;
 
 /// The incidents and the claims that a command has judged. Claims can be added, but neither changed nor removed.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -96,9 +98,41 @@ impl Verdict {
 
     /// Adds a claim, and returns its final status. The status becomes "not judged" if an incident (a deviation from the run's plan) could
     /// explain the claim's result.
-    pub fn judge(&mut self, topic: ClaimSource, mut claim: Claim) -> &Status {
+    pub fn judge(&mut self, topic: ClaimSource, claim: Claim) -> &Status {
         let explains = |incident: &&Incident| incident.explains(claim.property, &claim.status);
-        if let Some(mut obstacle) = self.incidents().find(explains).map(Incident::obstacle) {
+        let obstacle = self.incidents().find(explains).map(Incident::obstacle);
+        self.push(topic, claim, obstacle)
+    }
+
+    /// Like [`Self::judge`], for a limit on a time that this machine has only observed, such as the lag of running servers. `excess_ms` is
+    /// how far the time exceeds the limit. An overload can make an observation late, but only by so much, so it excuses no greater excess.
+    #[doc(hidden)]
+    pub fn judge_observed_time(&mut self, topic: ClaimSource, mut claim: Claim, excess_ms: f64) {
+        let too_short_delay = |incident: &Incident| match incident {
+            Incident::Overload(overload) => Some(overload.delay_ms()).filter(|ms| *ms < excess_ms),
+            _ => None,
+        };
+        let explains = |incident: &&Incident| {
+            too_short_delay(incident).is_none() && incident.explains(claim.property, &claim.status)
+        };
+        let obstacle = self.incidents().find(explains).map(Incident::obstacle);
+        if let Status::Broken { evidence } = &mut claim.status
+            && let Some(delay_ms) = self.incidents().find_map(too_short_delay)
+        {
+            let delay = milliseconds(delay_ms);
+            *evidence = format!("{evidence}; this busy machine explains at most {delay} of that");
+        }
+        self.push(topic, claim, obstacle);
+    }
+
+    /// Adds a claim, and returns its final status, which is "not judged" if there is an `obstacle`.
+    fn push(
+        &mut self,
+        topic: ClaimSource,
+        mut claim: Claim,
+        obstacle: Option<NotJudgedReason>,
+    ) -> &Status {
+        if let Some(mut obstacle) = obstacle {
             obstacle.cause = match &claim.status {
                 // This evidence only says how many events tested the claim. That is not a result, so do not quote it as one.
                 Status::Held { evidence, chances } if *evidence == chances.words() => {

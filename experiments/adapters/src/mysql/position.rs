@@ -9,7 +9,7 @@ use crate::sql::refused;
 use std::sync::PoisonError;
 use tidemark_replica::request::Refusal;
 use tidemark_store_interface::{
-    ConnectionChoice, MonitoredServer as _, PositionReading, ReplicationPosition, Role,
+    ConnectionChoice, HiddenLag, MonitoredServer as _, PositionReading, ReplicationPosition, Role,
     ServerStatus, SurveyWarning,
 };
 
@@ -47,6 +47,11 @@ impl MySqlClient {
         let mut warnings = Vec::new();
         if is_multi_primary_group || is_mutual_without_gtids {
             warnings.push(SurveyWarning::Doubt(SEVERAL_PRIMARIES.to_owned()));
+            warnings.push(SurveyWarning::HiddenLag(HiddenLag {
+                cause: "the writes of the other primaries seem to have no lag".to_owned(),
+                remedy: "measure without --read-only",
+                at_most: None,
+            }));
         }
         if !facts.has_gtids {
             warnings.push(SurveyWarning::Note(NO_GTIDS.to_owned()));

@@ -130,8 +130,14 @@ impl MonitoredServer for PostgresClient {
     async fn vet(&self, role: MeasurementRole, _: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
         match role {
             MeasurementRole::Reads => self.may_read().await.map(|()| Vec::new()),
-            MeasurementRole::Writes { subscribers } => self.may_write(subscribers).await,
-            MeasurementRole::Position { is_primary: true } => self.remarks_on_lsn().await,
+            MeasurementRole::Writes { subscribers } => {
+                let mut warnings = self.may_write(subscribers).await?;
+                warnings.extend(self.async_commits_of_others().await?);
+                Ok(warnings)
+            }
+            MeasurementRole::Position { is_primary: true } => {
+                Ok(vec![self.async_commits_in_position().await?])
+            }
             MeasurementRole::Position { is_primary: false } => Ok(Vec::new()),
         }
     }

@@ -6,7 +6,7 @@ use super::client::{IDENTITY, PostgresClient, text};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use tidemark_replica::request::Refusal;
-use tidemark_store_interface::{PositionReading, ReplicationPosition, ServerStatus, SurveyWarning};
+use tidemark_store_interface::{PositionReading, ReplicationPosition, ServerStatus};
 
 impl PostgresClient {
     /// Reads the server's position in the write-ahead log of `primary`. The position of the primary itself is its flushed LSN, since it
@@ -58,24 +58,6 @@ impl PostgresClient {
             // A primary loses its role only with a restart, which changes its identity.
             term: String::new(),
         })
-    }
-
-    /// Returns a note for the user that `synchronous_commit = off` makes the primary's position lag behind its commits. The note is given
-    /// even if that setting is found nowhere, because the settings of other sessions cannot be seen.
-    pub(super) async fn remarks_on_lsn(&self) -> Result<Vec<SurveyWarning>, Refusal> {
-        let scopes = self
-            .first(EARLY_COMMITS)
-            .await
-            .unwrap_or_default()
-            .text("scopes");
-        let note = match scopes {
-            Some(scopes) => format!(
-                "With synchronous_commit = off, as for {scopes}, a commit reaches the primary's position up to three times \
-                 wal_writer_delay late. The lag leaves that time out."
-            ),
-            None => "If a session turns synchronous_commit off, the lag leaves out the time until its commits are flushed.".to_owned(),
-        };
-        Ok(vec![SurveyWarning::Note(note)])
     }
 }
 
@@ -137,10 +119,6 @@ const FINISHED_TRANSACTIONS: &str = "(SELECT txid_snapshot_xmax(t) - (SELECT cou
 /// transaction open.
 const SUBSCRIBER_APPLIED_LSN: &str = "received_lsn - '0/0' - CASE WHEN latest_end_lsn >= received_lsn OR (SELECT wait_event = 'LogicalApplyMain' \
     OR backend_type IS NULL AND backend_xid IS NULL AND backend_xmin IS NULL FROM pg_stat_get_activity(w.pid)) THEN 0 ELSE 1 END";
-const EARLY_COMMITS: &str = "SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN 'this connection' \
-    ELSE string_agg(DISTINCT coalesce('the role ' || rolname, 'the database ' || datname, 'all roles'), ' and ') END AS scopes \
-    FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting \
-    WHERE setting ~* '^synchronous_commit=(off|false|no|0)$'";
 
 #[cfg(test)]
 mod tests {

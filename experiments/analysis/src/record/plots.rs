@@ -90,6 +90,7 @@ impl RunFolder {
     pub fn all_plots(&self, record: &RunManifest, figures: &Figures) -> anyhow::Result<Vec<Plot>> {
         let planned = stored(&record.manifest.plan_toml, &[]);
         let mut plots = self.plots(figures);
+        plots.extend(self.lag_plot()?);
         if !planned.is_empty() {
             let (figures, samples) = as_sweep(record, self.sample_of(record, figures)?);
             plots.retain(|plot| {

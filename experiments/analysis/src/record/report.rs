@@ -5,6 +5,7 @@ use super::setup::setup_of_run;
 use super::{RunFolder, fresh_folder, point_latest};
 use crate::name::shortened;
 use anyhow::Context as _;
+use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -15,9 +16,9 @@ use tidemark_metrics::timeline;
 use tidemark_report::overview::RunOverview;
 use tidemark_report::pages::{RunDetails, page, read_only_page};
 use tidemark_report::plot::{
-    CLOCK_DISTANCE_FILE, Plot, missing_letters, render, render_clock_distance,
+    CLOCK_DISTANCE_FILE, Plot, missing_letters, render, render_clock_distance, render_lag,
 };
-use tidemark_report::replicas::MeasuredServers;
+use tidemark_report::replicas::{LagSamples, MeasuredServers};
 use tidemark_verdict::Verdict;
 
 impl RunFolder {
@@ -63,8 +64,31 @@ impl RunFolder {
         is_there.then(|| self.read_json(SERVERS)).transpose()
     }
 
+    /// Stores what a measurement found out about the servers, and the samples of their lag.
     pub fn write_servers(&self, servers: &MeasuredServers) -> anyhow::Result<()> {
+        // Indentation would more than double the size of this file.
+        self.write(LAG, serde_json::to_string(&LagSamples::of(servers))? + "\n")?;
         self.write_json(SERVERS, servers)
+    }
+
+    /// Draws the lag of a measurement over time. `None` for a run of any other command, and for measurements of earlier releases.
+    pub(super) fn lag_plot(&self) -> anyhow::Result<Option<Plot>> {
+        #[derive(Deserialize)]
+        struct AnyFormat {
+            format: u32,
+        }
+
+        let path = self.path().join(LAG);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let AnyFormat { format } = self.read_json(LAG)?;
+        anyhow::ensure!(
+            format <= LagSamples::FORMAT,
+            "{} has format {format}, which needs a newer Tidemark",
+            path.display()
+        );
+        Ok(render_lag(&self.read_json(LAG)?))
     }
 
     /// Creates a folder below `out` for a read-only measurement, and writes its verdict and report. Such a measurement is not a run, so
@@ -78,9 +102,11 @@ impl RunFolder {
         let folder = Self::at(fresh_folder(&out.join("measure"), 1)?);
         folder.write_servers(servers)?;
         folder.write_verdict(verdict)?;
+        let plots = Vec::from_iter(render_lag(&LagSamples::of(servers)));
+        folder.write_plots(&plots)?;
         folder.write(
             "report.html",
-            read_only_page(question, (verdict, servers), replay),
+            read_only_page(question, (verdict, servers), &plots, replay),
         )?;
         point_latest(out, folder.path());
         Ok(folder)
@@ -120,3 +146,4 @@ impl RunFolder {
 }
 
 const SERVERS: &str = "servers.json";
+const LAG: &str = "lag.json";

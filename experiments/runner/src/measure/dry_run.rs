@@ -4,8 +4,11 @@ use super::Measurement;
 use super::follow::POSITIONS_PER_SECOND;
 use serde_json::json;
 use std::sync::Arc;
+use tidemark_report::replicas::HiddenLag;
 use tidemark_stats::words::{counted, number};
-use tidemark_store_interface::{MonitoredCluster, Role, ServerStatus, SurveyedServer, WriteBudget};
+use tidemark_store_interface::{
+    ClusterSurvey, MonitoredCluster, Role, ServerStatus, SurveyedServer, WriteBudget,
+};
 
 /// Says in a sentence what the measurement does to the shard with this `index`. `verb` is “will” or “would”.
 pub(super) fn intent(
@@ -84,7 +87,7 @@ pub(super) fn text(
                 left.mark
             )
         });
-        lines.extend(others.chain(survey.notes.iter().cloned()));
+        lines.extend(others.chain(notes(survey)));
     }
     if !shards[0].survey().is_read_only {
         lines.push(cost(measurement, shards.len(), budget));
@@ -106,10 +109,22 @@ pub(super) fn json(measurement: &Measurement, shards: &[Arc<dyn MonitoredCluster
             "writes_per_second": if survey.is_read_only { 0.0 } else { measurement.writes_per_second(index) },
             "other_measurements": others,
             "down": survey.down,
-            "notes": survey.notes,
+            "notes": notes(survey),
         })
     });
     format!("{:#}\n", json!({ "shards": shards.collect::<Vec<_>>() }))
+}
+
+/// The parts of the lag that a measurement of this shard cannot see, in the form of its report.
+pub(super) fn hidden_lags(survey: &ClusterSurvey) -> impl Iterator<Item = HiddenLag> {
+    let hidden_lags = survey.hidden_lags.iter();
+    hidden_lags.map(|hidden| HiddenLag::new(&hidden.cause, hidden.remedy, hidden.at_most))
+}
+
+/// All remarks of the checks for the user.
+fn notes(survey: &ClusterSurvey) -> Vec<String> {
+    let hidden = hidden_lags(survey).map(|hidden| hidden.sentences());
+    survey.notes.iter().cloned().chain(hidden).collect()
 }
 
 /// Describes a server: its version and role, any configured delay, and why it has stopped replicating.

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_report::replicas::{
-    FEWEST_WRITES, Failure, MeasuredServers, ProblemKind, Replica, ReplicaProblem, ReportedLag,
-    Server,
+    FEWEST_WRITES, Failure, Lag, MeasuredServers, ProblemKind, Replica, ReplicaProblem,
+    ReportedLag, Server,
 };
 use tidemark_stats::words::counted;
 use tidemark_store_interface::{CallCounts, MonitoredCluster, ServerStatus};
@@ -223,13 +223,15 @@ impl LagFollower {
                     None if survey.is_read_only => tracker.outage(),
                     trouble => trouble,
                 };
-                let (lag, unjudged) = tracker.end(&beats);
+                let samples = tracker.into_samples(&beats);
+                let unknown = samples.iter().filter(|sample| sample.lag.is_none());
                 replicas.push(Replica {
                     server,
-                    lag,
-                    unjudged,
+                    lag: Lag::of(&samples),
+                    unjudged: unknown.count() as u64,
                     own,
                     trouble,
+                    samples,
                 });
             }
         }

@@ -6,7 +6,7 @@
 //! Reference: the method of `pt-heartbeat`, but with the clock of one client, so that those of the servers do not matter.
 
 use std::time::Duration;
-use tidemark_report::replicas::{Lag, LagTime, ProblemKind, ReplicaProblem};
+use tidemark_report::replicas::{LagSample, LagTime, ProblemKind, ReplicaProblem};
 use tidemark_store_interface::ServerStatus;
 
 /// A numbered write that the primary has acknowledged, and whose arrival at the replicas is timed.
@@ -261,9 +261,8 @@ impl ReplicaLagTracker {
         Some(ReplicaProblem { kind, words })
     }
 
-    /// Returns the quantiles of the lag of `beats`, and the number of heartbeats whose lag is unknown. A heartbeat that was never shown
-    /// contributes a lower bound.
-    pub(super) fn end(mut self, beats: &[Heartbeat]) -> (Option<Lag>, u64) {
+    /// Returns the lag of each of `beats` that came after the tracker was created. A heartbeat that was never shown has a lower bound.
+    pub(super) fn into_samples(mut self, beats: &[Heartbeat]) -> Vec<LagSample> {
         // A failover may have lost the missing heartbeats, so they give no lower bound and count as unknown.
         if self.has_failed_over {
             self.last_read = Duration::ZERO;
@@ -275,25 +274,11 @@ impl ReplicaLagTracker {
         // The tracker may have gone past `beats`. Leave out the later heartbeats.
         let later = self.next_beat - beats.len();
         self.lags.truncate(self.lags.len().saturating_sub(later));
-        let latest = self.lags.iter().rev().take(beats.len());
-        let mut lags: Vec<LagTime> = latest.flatten().copied().collect();
-        lags.sort_by(|left, right| left.ms.total_cmp(&right.ms));
-        let quantile = |share: f64| {
-            let rank = (share * lags.len() as f64).ceil() as usize;
-            let index = rank.clamp(1, lags.len()) - 1;
-            LagTime {
-                ms: lags[index].ms,
-                // Any lower bound at or below this rank may really belong above it.
-                is_lower_bound: lags[..=index].iter().any(|time| time.is_lower_bound),
-            }
+        let tracked = &beats[beats.len() - self.lags.len()..];
+        let sample = |(beat, lag): (&Heartbeat, _)| {
+            LagSample::new(beat.acknowledged.as_micros() as f64 / 1e6, lag)
         };
-        let lag = (!lags.is_empty()).then(|| Lag {
-            writes: lags.len() as u64,
-            p50: quantile(0.5),
-            p99: quantile(0.99),
-            max: quantile(1.0),
-        });
-        (lag, (self.lags.len() - lags.len()) as u64)
+        tracked.iter().zip(self.lags).map(sample).collect()
     }
 
     /// Records a lower bound for the lag of a heartbeat whose exact lag cannot be known, and moves on to the next heartbeat. The bound
@@ -341,6 +326,16 @@ const STANDSTILL_TIMEOUT: Duration = Duration::from_secs(60);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tidemark_report::replicas::Lag;
+
+    impl ReplicaLagTracker {
+        /// The quantiles of the lag, and the number of heartbeats whose lag is unknown.
+        fn end(self, beats: &[Heartbeat]) -> (Option<Lag>, u64) {
+            let samples = self.into_samples(beats);
+            let unknown = samples.iter().filter(|sample| sample.lag.is_none());
+            (Lag::of(&samples), unknown.count() as u64)
+        }
+    }
 
     const fn ms(ms: u64) -> Duration {
         Duration::from_millis(ms)
@@ -427,6 +422,17 @@ mod tests {
         tracker.on_read(beats, Some(16), ms(1_100), Some(ms(2_600) + round_trip));
         let lag = tracker.end(beats).0.unwrap();
         assert_eq!([lag.p50.ms, lag.max.ms], [695.0, 1_495.0]);
+    }
+
+    /// If this fails, a replica that a balancer reveals late has its lags at the times of other writes.
+    #[test]
+    fn a_sample_has_the_time_of_its_write() {
+        let beats = beats();
+        let mut tracker = ReplicaLagTracker::new(ServerStatus::default(), &beats[..10]);
+        tracker.on_read(&beats, Some(13), ms(3_000), None);
+        let expected = [(2.0, 1_000), (2.1, 900)]
+            .map(|(at_s, lag_ms)| LagSample::new(at_s, Some(lag_time(ms(lag_ms), false))));
+        assert_eq!(tracker.into_samples(&beats[..12]), expected);
     }
 
     /// If this fails, a freeze that outlasts the timeout of a read shows less lag than a shorter one.

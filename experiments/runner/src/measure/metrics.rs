@@ -151,9 +151,13 @@ fn write_replica_metrics(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
         &|replica| Some(seconds(replica.lag.as_ref()?.p99.ms)),
         ",quantile=\"0.99\"",
     );
+    let limit = match &servers.hidden_lag {
+        Some(_) => "a lower bound, because the measurement cannot see all of that time",
+        None => "a lower bound unless the replica is following",
+    };
     gauge(
         LAG,
-        "Time from a write's acknowledgement until a replica shows it; a lower bound unless the replica is following.",
+        &format!("Time from a write's acknowledgement until a replica shows it; {limit}."),
         medians
             .into_iter()
             .zip(tails)
@@ -194,7 +198,7 @@ fn write_replica_metrics(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
     {
         gauge(
             &format!("replica_own_lag_{}", own.unit),
-            "The store's own figure for the lag of a replica.",
+            "The median of the lag that the store itself reports for a replica.",
             per_replica(&|replica| Some(replica.own.as_ref()?.value), ""),
         );
     }

@@ -7,7 +7,7 @@ use super::lag_tracker::WaitLimit;
 use std::io::Write as _;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tidemark_analysis::record::RunFolder;
 use tidemark_core::clock::Clock;
 use tidemark_core::event::{Event, Milestone};
@@ -79,7 +79,7 @@ impl CheckedServers {
         servers: &mut MeasuredServers,
         meanwhile: WaitCallback<'_>,
     ) -> Milestone {
-        let clock = Clock::start();
+        let clock = start_clock(servers);
         let mut followers = self.follow(clock, Duration::ZERO..length, rate);
         let ended = self.wait_until(clock, length + LAST_STATUS_WAIT, |_| {
             meanwhile(self.view(&followers, servers))
@@ -110,7 +110,7 @@ impl CheckedServers {
                 recorder.write(&event);
             }
         });
-        let clock = Clock::start();
+        let clock = start_clock(servers);
         let handle = self.runtime.handle();
         let store: Arc<dyn Store> = self.writable().next().expect("it may write");
         let load = LoadGenerator::start(run, store, clock, Arc::clone(&record_event), handle)?;
@@ -301,6 +301,13 @@ impl Drop for CheckedServers {
         // Cleanup is only left to do after an error or a panic, which says more than its own error would.
         let _ = self.clean();
     }
+}
+
+/// Starts the clock of a measurement, and notes the time of day in `servers`.
+fn start_clock(servers: &mut MeasuredServers) -> Clock {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    servers.began_unix_s = now.ok().map(|time| time.as_secs_f64());
+    Clock::start()
 }
 
 /// The wait after the measured time, so that each server is asked for its status once more. That happens once a second.

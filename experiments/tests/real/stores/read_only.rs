@@ -41,9 +41,6 @@ fn postgres_is_followed_by_its_lsn() {
         std::fs::read_to_string(ended.home.path().join("results/latest/report.html")).unwrap();
     assert!(page.contains(&slowest));
 
-    primary.sql("CREATE USER app; ALTER USER app SET synchronous_commit = off");
-    watch(&urls[..2], "--dry-run").says(0, &["synchronous_commit = off, as for the role app"]);
-
     // Checkpoints move the LSN too.
     beside(|| drop(primary.sql("CHECKPOINT")), watch(&urls[..2], ""))
         .says(10, &["wrote too little"]);
@@ -57,6 +54,39 @@ fn postgres_is_followed_by_its_lsn() {
     near.sql("SELECT pg_promote()");
     let ended = beside(write, measuring).end();
     assert!(matches!(ended.code, Some(6 | 10)), "{}", ended.said);
+}
+
+/// If this fails, the advice or a goal ignores the time for which Postgres keeps an asynchronous commit from its replicas.
+#[test]
+fn asynchronous_commits_count_in_the_wait_and_in_goals() {
+    let Some(primary) = Postgres::primary("") else {
+        return;
+    };
+    primary.sql("CREATE TABLE orders (id serial); CREATE USER app SUPERUSER; ALTER USER app SET synchronous_commit = off");
+    let standby = primary.standby("");
+    let urls = |user| [primary.url(user), standby.url(user)];
+    let write = || drop(primary.ask("app", "INSERT INTO orders DEFAULT VALUES"));
+    let measuring = watch(&urls("postgres"), "--goal lag_p50<=500ms --metrics m.prom");
+    let ended = beside(write, measuring).end();
+    // A busy machine may make the standby miss the goal.
+    assert!(matches!(ended.code, Some(9 | 10)), "{}", ended.said);
+    let metrics = ended.metrics();
+    let wait = metrics
+        .lines()
+        .find(|line| line.starts_with("tidemark_wait_seconds"));
+    let (_, wait_s) = wait.unwrap().rsplit_once(' ').unwrap();
+    assert!(wait_s.parse::<f64>().unwrap() > 0.6, "{}", ended.said);
+
+    // Only a measurement that commits asynchronously itself sees the whole lag.
+    let limit = "flushed (up to 600 ms)";
+    watch(&urls("app"), "--dry-run").says(0, &["as for this connection", limit]);
+    of(&urls("postgres"), "--dry-run").says(0, &["as for the role app", limit]);
+    assert!(
+        !of(&urls("app"), "")
+            .passes()
+            .said
+            .contains("synchronous_commit")
+    );
 }
 
 /// If this fails, GTIDs or the place in the binary log are misread, or more rights are needed than those to monitor.
@@ -158,6 +188,18 @@ fn a_stall_of_a_replica_is_not_hidden() {
     // On a busy machine the freeze may outlast the question for the position. The lag of those writes is then unknown, and not short.
     let is_seen = row["lag"]["p99"]["ms"].as_f64() > Some(500.0) || row["unjudged"] != 0;
     assert!(is_seen && !ended.said.contains("✓ lag"), "{}", ended.said);
+
+    let read = |file| std::fs::read_to_string(ended.home.path().join("results/latest").join(file));
+    let stored: serde_json::Value = serde_json::from_str(&read("lag.json").unwrap()).unwrap();
+    let samples = stored["replicas"][0]["samples"].as_array().unwrap();
+    let is_longest = |sample: &serde_json::Value| {
+        sample["at_s"] == row["lag"]["max_at_s"] && sample["lag"]["ms"] == row["lag"]["max"]["ms"]
+    };
+    assert!(samples.iter().any(is_longest), "{row}");
+    assert!(ended.said.contains("The longest lag was"), "{}", ended.said);
+    for file in ["plots/lag.svg", "report.html"] {
+        assert!(read(file).unwrap().contains("Lag over time"), "{file}");
+    }
 }
 
 /// If this fails, a goal for the lag passes although the replicas were left out of the command.
@@ -362,6 +404,7 @@ fn a_read_only_member_of_a_group_is_no_primary() {
     watch(&list, "--for 1s").says(10, &[&format!("a write to 127.0.0.1:{}", primary.port)]);
     primary.sql("SET GLOBAL group_replication_single_primary_mode = OFF");
     watch(&list, "").says(6, &["one of several primaries"]);
+    watch(&list, "--force --dry-run").says(0, &["To see the whole lag"]);
 }
 
 /// If this fails, a subscriber that lacks a whole table seems to follow, because its position moves.

@@ -46,10 +46,11 @@ pub fn page(overview: RunOverview<'_>, details: RunDetails<'_>) -> String {
 pub fn read_only_page(
     question: &str,
     (verdict, servers): (&Verdict, &MeasuredServers),
+    plots: &[Plot],
     replay: &str,
 ) -> String {
     let body = html! {
-        (first_screen::of_lag(question, verdict, servers))
+        (first_screen::of_lag(question, verdict, servers, plots))
         (chapters::of_lag(verdict, replay))
     };
     document("measure · read-only", &body)
@@ -214,7 +215,12 @@ mod tests {
     fn every_link_leads_to_one_place_in_the_page() {
         let traces = [crate::explain::made::trace()];
         let run = page(&sample::figures(), QUESTION, &traces, &sample::manifest());
-        let lag = read_only_page(QUESTION, (&Verdict::default(), &Default::default()), "");
+        let lag = read_only_page(
+            QUESTION,
+            (&Verdict::default(), &Default::default()),
+            &[],
+            "",
+        );
         for page in [run, lag] {
             assert!(page.contains("href=\"#term-percentile\""));
             for link in page.split("href=\"#").skip(1) {

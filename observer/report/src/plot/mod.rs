@@ -10,6 +10,7 @@ mod clock_distance;
 mod font;
 mod freshness;
 mod grid;
+mod lag;
 mod latency;
 mod overlay;
 mod overview;
@@ -28,6 +29,7 @@ pub use font::missing_letters;
 pub use requests::Requests;
 pub use sweep::{default_options, render_chosen, render_planned, render_report};
 
+use crate::replicas::LagSamples;
 use overlay::family::Group;
 use sheet::{Drawing, NARROW, SIZE};
 use tidemark_metrics::measured::Figures;
@@ -181,6 +183,23 @@ pub fn render_requests(requests: &Requests) -> Option<Plot> {
         draw: requests::draw,
     };
     draw_applicable(&[kind], requests).pop()
+}
+
+/// The name of the plot that [`render_lag`] draws.
+pub(crate) const LAG_PLOT: &str = "lag";
+
+/// Draws the lag of each replica of a measurement over time. `None` if no lag is known.
+#[must_use]
+pub fn render_lag(samples: &LagSamples) -> Option<Plot> {
+    let kind = PlotKind {
+        name: LAG_PLOT,
+        caption: "The lag of each replica, by the time of the write.",
+        applies: lag::applies,
+        size: |samples| lag::size(samples, SIZE),
+        narrow: Some(|samples| lag::size(samples, NARROW)),
+        draw: lag::draw,
+    };
+    draw_applicable(&[kind], samples).pop()
 }
 
 /// Draws all default plots of a sweep's figures that have something to show, in the order of its report.

@@ -1,11 +1,11 @@
 //! What a user requires of the lag of every replica: `lag p99 <= 500ms`.
 
-use super::{Lag, LagTime, MeasuredServers, Replica, bounded, time};
+use super::{Lag, LagTime, MeasuredServers, Replica, time};
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
 use tidemark_stats::inequality::{Inequality, milliseconds};
 use tidemark_stats::words::counted;
-use tidemark_verdict::{Chances, Claim, ClaimKind, ReasonKind, Status};
+use tidemark_verdict::{Chances, Claim, ClaimKind, ClaimSource, ReasonKind, Status, Verdict};
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LagGoal {
@@ -30,11 +30,26 @@ impl LagGoal {
             == Some("lag")
     }
 
-    /// Judges this goal by the measured lags, and returns it as a claim. A lag that is only a lower bound can miss the goal, but never
+    /// Judges this goal by the measured lags, and adds it to `verdict`. A lag that is only a lower bound can miss the goal, but never
     /// meet it.
-    pub(crate) fn claim(self, servers: &MeasuredServers) -> Claim {
+    pub(crate) fn add_to(self, verdict: &mut Verdict, servers: &MeasuredServers) {
         let statement = format!("lag {} ≤ {}", self.statistic.name(), time(self.at_most_ms));
-        Claim::new(statement, ClaimKind::Bound, self.judge(servers))
+        let claim = Claim::new(statement, ClaimKind::Bound, self.judge(servers));
+        let excess_ms = self
+            .miss(servers)
+            .map_or(0.0, |slowest| slowest.lag.ms - self.at_most_ms);
+        verdict.judge_observed_time(ClaimSource::Goal, claim, excess_ms);
+    }
+
+    /// The slowest replica that has missed this goal, with enough writes to show that.
+    fn miss(self, servers: &MeasuredServers) -> Option<SlowestLag<'_>> {
+        // If the median lag is over the limit, the goal is missed even with fewer writes than its percentile would need.
+        let can_miss_goal = |lag: &Lag| {
+            lag.writes >= self.statistic.fewest_writes()
+                || lag.p50.ms > self.at_most_ms && lag.writes >= FEWEST_WRITES
+        };
+        let slowest = self.slowest(servers.lags().filter(|(_, lag)| can_miss_goal(lag)));
+        slowest.filter(|slowest| slowest.lag.ms > self.at_most_ms)
     }
 
     fn judge(self, servers: &MeasuredServers) -> Status {
@@ -43,29 +58,25 @@ impl LagGoal {
             let remedy = "name the replicas after the primary";
             return Status::not_judged(ReasonKind::NoOpportunity, cause, remedy);
         }
-        let lags = || {
-            let replicas = servers.replicas.iter();
-            replicas.filter_map(|replica| Some((replica, replica.lag.as_ref()?)))
-        };
-        let fewest_writes = self.statistic.fewest_writes();
-
-        // If the median lag is over the limit, the goal is missed even with fewer writes than its percentile would need.
-        let can_miss_goal = |lag: &Lag| {
-            lag.writes >= fewest_writes
-                || lag.p50.ms > self.at_most_ms && lag.writes >= FEWEST_WRITES
-        };
-        let slowest_certain = self.slowest(lags().filter(|(_, lag)| can_miss_goal(lag)));
-        if let Some(slowest) = slowest_certain.filter(|slowest| slowest.ms > self.at_most_ms) {
-            return Status::broken(slowest.words);
+        if let Some(slowest) = self.miss(servers) {
+            return Status::broken(slowest.words(&servers.lag_words(slowest.lag)));
         }
 
-        let is_known = servers.wait_ms().is_some() && self.survives_unfollowed_writes(servers);
-        let Some(slowest) = self.slowest(lags()).filter(|_| is_known) else {
+        let is_known = servers.known_p99_ms().is_some() && self.survives_unfollowed_writes(servers);
+        let Some(slowest) = self.slowest(servers.lags()).filter(|_| is_known) else {
             let cause = servers.troubles().next().map(|(_, words)| words);
             let cause = cause.unwrap_or_else(|| "some writes could not be followed".to_owned());
             return Status::not_judged(ReasonKind::NotSettled, cause, "measure again");
         };
-        if let Some((_, lag)) = lags().find(|(_, lag)| lag.writes < fewest_writes) {
+        // This comes before the number of writes, because a longer measurement would not help.
+        let at_most_ms = slowest.lag.ms + servers.unseen_ms().unwrap_or(f64::INFINITY);
+        if let Some(hidden) = &servers.hidden_lag
+            && at_most_ms > self.at_most_ms
+        {
+            return hidden.not_judged();
+        }
+        let fewest_writes = self.statistic.fewest_writes();
+        if let Some((_, lag)) = servers.lags().find(|(_, lag)| lag.writes < fewest_writes) {
             let cause = format!(
                 "only {} could be followed, but this goal needs {fewest_writes}",
                 counted(lag.writes, "writes")
@@ -73,37 +84,39 @@ impl LagGoal {
             let remedy = servers.longer_measurement(3 * fewest_writes / 2);
             return Status::not_judged(ReasonKind::TooUncertain, cause, remedy);
         }
+        let words = slowest.words(&match servers.hidden_lag {
+            Some(_) => format!("at most {}", time(at_most_ms)),
+            None => servers.lag_words(slowest.lag),
+        });
         match servers.poll_ms {
-            Some(poll_ms) if slowest.ms + poll_ms > self.at_most_ms => Status::not_judged(
+            Some(poll_ms) if at_most_ms > self.at_most_ms => Status::not_judged(
                 ReasonKind::TooUncertain,
                 format!(
-                    "{}, but the pauses between polls may hide another {}",
-                    slowest.words,
+                    "{words}, but the pauses between polls may hide another {}",
                     time(poll_ms)
                 ),
                 "raise the goal's limit",
             ),
-            Some(_) | None => Status::held(slowest.words, servers.chances()),
+            Some(_) | None => Status::held(words, servers.chances()),
         }
     }
 
     /// The greatest value of the goal's statistic among these replicas.
-    fn slowest<'a>(self, lags: impl Iterator<Item = (&'a Replica, &'a Lag)>) -> Option<SlowestLag> {
-        let times = lags.map(|(replica, lag)| (replica, self.statistic.of(lag)));
-        let (replica, time) = times.max_by(|(_, one), (_, other)| one.ms.total_cmp(&other.ms))?;
-        Some(SlowestLag {
-            ms: time.ms,
-            words: format!(
-                "it is {} at the slowest replica, {}",
-                bounded(time),
-                replica.server.name
-            ),
-        })
+    fn slowest<'a>(
+        self,
+        lags: impl Iterator<Item = (&'a Replica, &'a Lag)>,
+    ) -> Option<SlowestLag<'a>> {
+        let times = lags.map(|(replica, lag)| SlowestLag {
+            replica,
+            lag: self.statistic.of(lag),
+        });
+        times.max_by(|one, other| one.lag.ms.total_cmp(&other.lag.ms))
     }
 
     /// True if the goal would still hold if all writes with an unknown lag had been late. The test assumes that such writes are at most 1%
-    /// of all writes. That is true whenever `MeasuredServers::wait_ms` has a value.
+    /// of all writes. That is true whenever `MeasuredServers::known_p99_ms` has a value.
     fn survives_unfollowed_writes(self, servers: &MeasuredServers) -> bool {
+        let unseen_ms = servers.unseen_ms().unwrap_or(0.0);
         servers.replicas.iter().all(|replica| {
             // That many late writes cannot push a percentile beyond the next one that is known.
             let bound = replica.lag.as_ref().and_then(|lag| match self.statistic {
@@ -112,7 +125,7 @@ impl LagGoal {
                 Statistic::Max => None,
             });
             match bound {
-                Some(bound) => replica.unjudged == 0 || bound.ms <= self.at_most_ms,
+                Some(bound) => replica.unjudged == 0 || bound.ms + unseen_ms <= self.at_most_ms,
                 None => replica.is_following(),
             }
         })
@@ -120,21 +133,24 @@ impl LagGoal {
 }
 
 /// The lag of the slowest replica.
-struct SlowestLag {
-    ms: f64,
-    /// The text for the report, like "it is 12 ms at the slowest replica, n2".
-    words: String,
+struct SlowestLag<'a> {
+    replica: &'a Replica,
+    lag: LagTime,
+}
+
+impl SlowestLag<'_> {
+    /// The text for the report, like "it is 12 ms at the slowest replica, n2". `lag` is the lag in words.
+    fn words(&self, lag: &str) -> String {
+        let name = &self.replica.server.name;
+        format!("it is {lag} at the slowest replica, {name}")
+    }
 }
 
 impl MeasuredServers {
     /// How many writes tested a claim about the lag: the number whose lag was measured, in total and for each replica.
     pub(crate) fn chances(&self) -> Chances {
         let mut chances = Chances::new(0, "lag samples");
-        for (replica, lag) in self
-            .replicas
-            .iter()
-            .filter_map(|replica| Some((replica, replica.lag.as_ref()?)))
-        {
+        for (replica, lag) in self.lags() {
             chances.count += lag.writes;
             chances
                 .nodes
@@ -202,7 +218,81 @@ pub const FEWEST_WRITES: u64 = 10;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tidemark_verdict::{ClaimSource, Verdict};
+    use crate::claims::of_measurement;
+    use crate::replicas::{HiddenLag, LagSample};
+    use std::time::Duration;
+    use tidemark_verdict::{Incident, Overload};
+
+    /// A read-only measurement of one replica, at which all writes have the same lag.
+    fn measured(goal: &str, writes: usize, ms: f64, is_lower_bound: bool) -> MeasuredServers {
+        let sample = LagSample::new(1.0, Some(LagTime { ms, is_lower_bound }));
+        MeasuredServers {
+            replicas: vec![Replica {
+                lag: Lag::of(&vec![sample; writes]),
+                ..Replica::default()
+            }],
+            poll_ms: Some(5.0),
+            goals: vec![goal.parse().unwrap()],
+            ..MeasuredServers::default()
+        }
+    }
+
+    /// The exit code that the goal alone would give.
+    fn code_of_goal(servers: &MeasuredServers, incidents: &[Incident]) -> u8 {
+        let mut verdict = Verdict::new(incidents.to_vec());
+        of_measurement(&mut verdict, None, servers);
+        verdict.claims()[0].outcome().exit_code()
+    }
+
+    /// If this fails, a wait is advised or a goal is met although the lag is known to be longer than the measured one.
+    #[test]
+    fn advice_and_goals_allow_for_a_hidden_lag() {
+        let bounded = Some(Duration::from_millis(600));
+        for (goal, at_most, wait_ms, code) in [
+            ("lag p99 <= 100ms", bounded, Some(635.0), 10),
+            ("lag p99 <= 634ms", bounded, Some(635.0), 10),
+            ("lag p99 <= 635ms", bounded, Some(635.0), 0),
+            ("lag p99 <= 20ms", bounded, Some(635.0), 9),
+            ("lag p99 <= 1m", None, None, 10),
+            ("lag p99 <= 20ms", None, None, 9),
+        ] {
+            let servers = MeasuredServers {
+                hidden_lag: Some(HiddenLag::new("commits are late", "write", at_most)),
+                ..measured(goal, 200, 30.0, false)
+            };
+            assert_eq!(servers.wait_ms(), wait_ms);
+            assert_eq!(code_of_goal(&servers, &[]), code, "{goal}, {at_most:?}");
+            let said = servers.verdict().join(" ");
+            assert_eq!(said.starts_with("Wait 635"), wait_ms.is_some(), "{said}");
+            assert!(
+                said.contains("Commits are late") && said.contains("over 30"),
+                "{said}"
+            );
+        }
+    }
+
+    /// If this fails, a busy machine excuses a lag that it cannot have caused, or its own stall is blamed on a replica.
+    #[test]
+    fn an_overload_excuses_only_the_delay_that_it_can_explain() {
+        let busy = Incident::Overload(Overload::CoreWait { share: 0.5 });
+        let stall = |ms| Incident::Overload(Overload::Stall { ms });
+        for (lag_ms, incidents, code) in [
+            (11_800.0, vec![busy.clone()], 9),
+            (3_100.0, vec![busy.clone()], 9),
+            (2_900.0, vec![busy.clone()], 10),
+            (1_000.0, vec![busy.clone()], 0),
+            (11_800.0, vec![stall(400.0)], 9),
+            (11_800.0, vec![stall(9_700.0)], 10),
+            (11_800.0, vec![busy, Incident::CutShort], 10),
+        ] {
+            let servers = measured("lag p99 <= 2s", 200, lag_ms, false);
+            assert_eq!(
+                code_of_goal(&servers, &incidents),
+                code,
+                "{lag_ms}, {incidents:?}"
+            );
+        }
+    }
 
     /// If this fails, a goal is met by a lower bound, by a few writes, or by what the pauses between polls hide.
     #[test]
@@ -216,31 +306,8 @@ mod tests {
             ("lag p50 <= 400ms", 20, false, 0),
             ("lag p50 ≤ 302ms", 200, false, 10),
         ] {
-            let time = LagTime {
-                ms: 300.0,
-                is_lower_bound,
-            };
-            let lag = Some(Lag {
-                writes,
-                p50: time,
-                p99: time,
-                max: time,
-            });
-            let replicas = vec![Replica {
-                lag,
-                ..Replica::default()
-            }];
-            let servers = MeasuredServers {
-                replicas,
-                poll_ms: Some(5.0),
-                ..MeasuredServers::default()
-            };
-            let mut verdict = Verdict::default();
-            verdict.judge(
-                ClaimSource::Goal,
-                goal.parse::<LagGoal>().unwrap().claim(&servers),
-            );
-            assert_eq!(verdict.outcome().exit_code(), code, "{goal}, {writes}");
+            let servers = measured(goal, writes, 300.0, is_lower_bound);
+            assert_eq!(code_of_goal(&servers, &[]), code, "{goal}, {writes}");
         }
         for goal in [
             "lag <= 1s",

@@ -122,7 +122,7 @@ fn lag_legend(servers: &MeasuredServers) -> Vec<String> {
         legend.push("position: how far a server has come in the stream of writes".to_owned());
     }
     let own = servers.own_figure.iter();
-    legend.extend(own.map(|name| format!("store's own figure: {name}")));
+    legend.extend(own.map(|name| format!("store's own median: the median of {name}")));
     legend
 }
 

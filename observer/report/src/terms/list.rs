@@ -257,7 +257,7 @@ pub(super) const TERMS: &[Term] = &[
         definition: "How long a replica took to show a write that the primary had already accepted.",
     },
     Term {
-        spellings: &["own figure"],
+        spellings: &["own median"],
         definition: "The lag that the store itself reports for this replica, as the median over the measurement.",
     },
     // Statistics

@@ -1,6 +1,7 @@
 //! What a repetition does before it measures: it starts the client program, and checks the budget and the servers.
 
 use super::RepeatedMeasurement;
+use crate::measure::dry_run::hidden_lags;
 use anyhow::anyhow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use tidemark_console::bundle::is_dev_build;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_real::client::MeasurementClient;
 use tidemark_report::findings::DEV_BUILD_WARNING;
-use tidemark_report::replicas::MeasuredServers;
+use tidemark_report::replicas::{HiddenLag, MeasuredServers};
 use tidemark_store_interface::{MeasurementName, MonitoredCluster, WritePermissions};
 use tokio::runtime::Runtime;
 
@@ -92,7 +93,11 @@ impl RepeatedMeasurement<'_> {
             format!("The lag covers all {} shards. Stale reads, latency and their goals cover only that of {}.", shards.len(), first.name(0))
         });
         let ms = |time: Duration| time.as_secs_f64() * 1e3;
+        let limit_ms = |hidden: &HiddenLag| hidden.at_most_ms.unwrap_or(f64::INFINITY);
         MeasuredServers {
+            hidden_lag: surveys()
+                .flat_map(hidden_lags)
+                .max_by(|left, right| limit_ms(left).total_cmp(&limit_ms(right))),
             own_figure: first.own_figure.map(|figure| figure.name.to_owned()),
             ages_ms: if first.is_read_only {
                 0.0

@@ -7,7 +7,7 @@ use crate::document::{Block, Document};
 use crate::findings;
 use crate::overview::{Additions, RunOverview};
 use crate::pages::figure;
-use crate::plot::render_overview;
+use crate::plot::{LAG_PLOT, Plot, render_overview};
 use crate::replicas::MeasuredServers;
 use crate::terms::{linked, with_linked_heads};
 use maud::{Markup, html};
@@ -26,7 +26,11 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
         // A measurement runs against existing servers, so describe those. The store in its plan is not the one that was measured.
         setup: details.servers.map(load).map(Block::only_on_page),
         problems: on_page(unconfirmed_predictions(figures)),
-        before_figures: details.servers.map(lag).map(on_page).unwrap_or_default(),
+        before_figures: details
+            .servers
+            .map(|servers| lag(servers, details.plots))
+            .map(on_page)
+            .unwrap_or_default(),
         beside_figures: on_page(plot_over_time(figures, details)),
         after_figures: Document::default(),
     });
@@ -52,7 +56,12 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
 
 /// Renders the top of the report for a read-only measurement of a running store. It shows the question and the answer. The only figure of
 /// such a measurement is the replicas' lag.
-pub(super) fn of_lag(question: &str, verdict: &Verdict, servers: &MeasuredServers) -> Markup {
+pub(super) fn of_lag(
+    question: &str,
+    verdict: &Verdict,
+    servers: &MeasuredServers,
+    plots: &[Plot],
+) -> Markup {
     html! {
         header {
             h1 { (question) }
@@ -61,7 +70,7 @@ pub(super) fn of_lag(question: &str, verdict: &Verdict, servers: &MeasuredServer
         section.verdict {
             (load(servers))
             div.problems { (verdict.opening()) }
-            (lag(servers))
+            (lag(servers, plots))
         }
     }
 }
@@ -108,7 +117,7 @@ fn load(servers: &MeasuredServers) -> Markup {
 }
 
 /// Renders the result of measuring a running store: how long to wait after a write, and the lag of each replica.
-fn lag(servers: &MeasuredServers) -> Markup {
+fn lag(servers: &MeasuredServers, plots: &[Plot]) -> Markup {
     html! {
         div #replicas {
             @for (place, sentence) in servers.verdict().iter().enumerate() { p.first[place == 0] { (sentence) } }
@@ -116,8 +125,9 @@ fn lag(servers: &MeasuredServers) -> Markup {
             (with_linked_heads(&servers.table()))
             p.note {
                 "Lag is the " (servers.meaning()) "."
-                @if let Some(name) = &servers.own_figure { " The store's own figure is " (name) "." }
+                @if let Some(name) = &servers.own_figure { " The store's own median is the median of " (name) "." }
             }
+            (figure(plots, LAG_PLOT, "The lag of each replica over time."))
             @for remark in servers.remarks() { p.note { (remark) } }
             @if servers.poll_ms.is_none() {
                 p.note {
