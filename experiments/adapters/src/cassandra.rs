@@ -97,7 +97,9 @@ impl ScriptedStore for CassandraOptions {
             wipe_obstacle: Some(
                 "a server that has lost its data must be replaced, and cannot simply start again",
             ),
-            quorum_options: Some("system.replicas, system.read or system.write"),
+            own_options: Some(
+                "system.replicas, system.read, system.write, system.config or system.table",
+            ),
             ..usual
         }
     }
@@ -113,6 +115,15 @@ impl ScriptedStore for CassandraOptions {
         server::check_config(&self.config)?;
         self.replicas.check(cluster)?;
         levels::check(self, cluster)
+    }
+
+    fn fit_to(&mut self, cluster: &ClusterShape) {
+        // The client program does not know the sites, but needs the number of replicas in all of them.
+        let factors = cluster.nodes_by_site().into_keys().map(|site| {
+            let data_centre = site.unwrap_or(server::ONLY_DATA_CENTRE).to_owned();
+            (data_centre, self.replicas.in_site(site))
+        });
+        self.replicas = ReplicationFactor::BySite(factors.collect());
     }
 
     fn place(&self, slot: &ServerSlot, place: Place<'_>) -> anyhow::Result<()> {

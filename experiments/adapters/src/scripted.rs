@@ -48,6 +48,9 @@ pub(crate) trait ScriptedStore: Send + serde::Serialize + 'static {
         Ok(())
     }
 
+    /// See [`ForeignSystem::fit_to`].
+    fn fit_to(&mut self, _cluster: &ClusterShape) {}
+
     /// See [`ForeignSystem::place`].
     fn place(&self, _slot: &ServerSlot, _place: Place<'_>) -> anyhow::Result<()> {
         Ok(())
@@ -125,6 +128,10 @@ impl<S: ScriptedStore> ForeignSystem for ScriptedSystem<S> {
 
     fn check(&self, cluster: &ClusterShape) -> Result<(), OptionError> {
         self.0.check(cluster)
+    }
+
+    fn fit_to(&mut self, cluster: &ClusterShape) {
+        self.0.fit_to(cluster);
     }
 
     fn place(&self, slot: &ServerSlot, place: Place<'_>) -> anyhow::Result<()> {

@@ -132,7 +132,7 @@ def serve(
                 "compare_and_set": compare_and_set,
                 "add": add,
                 "members": members,
-                "peek_members": peek_members,
+                "peek_members": peek_members and can_peek(),
                 "leads": leads,
             }
             return {"can": [name for name, it in can.items() if it]}

@@ -37,7 +37,7 @@ from cassandra.query import (  # type: ignore[import-not-found]
     SimpleStatement,
     tuple_factory,
 )
-from tidemark.client import Node, Refused, TimedOut, Unreachable, serve, until
+from tidemark.client import Node, Refused, TimedOut, Unreachable, nodes, serve, until
 
 OPTIONS = json.loads(sys.argv[1])
 READ, WRITE = (
@@ -165,6 +165,11 @@ def peek_members(node: Node, key: str) -> list[str]:
     return [element for held in read(node, "sets", key, NODE_LOCAL) for element in held]
 
 
+def can_peek() -> bool:
+    """A node that is no replica of a key holds nothing, and would seem to have lost it."""
+    return bool(sum(OPTIONS["replicas"].values()) == len(nodes()))
+
+
 def literal(value: object) -> str:
     """A value from the plan, as CQL writes it."""
     if isinstance(value, dict):
@@ -181,10 +186,7 @@ def ask(node: Node, cql: str) -> Rows:
 
 def schema() -> list[str]:
     """The statements that create the keyspace and its tables."""
-    factors = OPTIONS["replicas"]
-    if not isinstance(factors, dict):
-        factors = {"replication_factor": factors}
-    replication = literal({"class": "NetworkTopologyStrategy", **factors})
+    replication = literal({"class": "NetworkTopologyStrategy", **OPTIONS["replicas"]})
     options = [f"{name} = {literal(value)}" for name, value in OPTIONS["table"].items()]
     with_options = " WITH " + " AND ".join(options) if options else ""
     return [
@@ -232,6 +234,7 @@ serve(
     delete=delete,
     setup=setup,
     peek=peek,
+    can_peek=can_peek,
     compare_and_set=compare_and_set,
     add=add,
     members=members,

@@ -25,7 +25,7 @@ pub(super) fn check_config(config: &BTreeMap<String, Value>) -> Result<(), Optio
 pub(super) fn write_place(slot: &ServerSlot, place: Place<'_>) -> anyhow::Result<()> {
     let properties = format!(
         "dc={}\nrack={}\n",
-        property_value(place.site.unwrap_or("dc1")),
+        property_value(place.site.unwrap_or(ONLY_DATA_CENTRE)),
         property_value(place.zone.unwrap_or("rack1"))
     );
     let file = settings_folder(slot)?.join("cassandra-rackdc.properties");
@@ -135,6 +135,8 @@ fn property_value(name: &str) -> String {
 
 /// The memory of one server: the heap in `jvm.options`, and about 0.4 GB besides.
 pub(super) const MEMORY_BYTES: u64 = 1_500_000_000;
+/// The name of the data centre of a cluster without sites.
+pub(super) const ONLY_DATA_CENTRE: &str = "dc1";
 const HOST_NAME: &str = "/proc/sys/kernel/hostname";
 const RESERVED_KEYS: [&str; 13] = [
     "listen_address",

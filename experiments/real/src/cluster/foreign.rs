@@ -31,7 +31,7 @@ use tidemark_plan_language::Plan;
 use tidemark_stats::words::counted;
 use tidemark_store_interface::Store;
 use tidemark_store_interface::system::{
-    ForeignNodes, ForeignSystem, Hosting, ServerSlot, SharedPort, build,
+    ClusterShape, ForeignNodes, ForeignSystem, Hosting, ServerSlot, SharedPort, build,
 };
 use tokio::net::TcpSocket;
 use tokio::time::sleep;
@@ -58,9 +58,13 @@ impl ForeignServers {
     /// Prepares to run the plan's store; `None` if the plan runs Tidemark's own nodes. Fails if a needed program is not installed.
     pub(super) fn of(plan: &Plan, location: NodeLocation<'_>) -> anyhow::Result<Option<Self>> {
         let store = build(&plan.system)?;
-        let Some(ForeignNodes::Servers(system)) = store.map(|store| store.nodes) else {
+        let Some(ForeignNodes::Servers(mut system)) = store.map(|store| store.nodes) else {
             return Ok(None);
         };
+        system.fit_to(&ClusterShape {
+            nodes: plan.cluster.nodes,
+            topology: plan.topology(),
+        });
         let program = find_server(plan, &*system).class(ErrorClass::Process)?;
         check_memory(plan, &system.hosting()).class(ErrorClass::Process)?;
         check_programs(plan)?;

@@ -25,8 +25,9 @@ pub struct Hosting {
     pub needs_install_script: bool,
     /// Why a server cannot start again on an empty disk; `None` if it can.
     pub wipe_obstacle: Option<&'static str>,
-    /// The store's own options for N, R and W, in words for an error; `None` if a plan may also set those of `[replication]`.
-    pub quorum_options: Option<&'static str>,
+    /// The store's own options, in words for the error about a setting that is only for Tidemark's nodes; `None` if a plan may have such
+    /// settings, which are then ignored.
+    pub own_options: Option<&'static str>,
 }
 
 impl Default for Hosting {
@@ -40,7 +41,7 @@ impl Default for Hosting {
             server_memory_bytes: 0,
             needs_install_script: false,
             wipe_obstacle: None,
-            quorum_options: None,
+            own_options: None,
         }
     }
 }
@@ -118,7 +119,7 @@ pub struct ModelPreset {
     pub preset: &'static str,
     /// Overrides for the plan, written as for `--set`.
     pub changes: Vec<String>,
-    /// The paths of the store's settings that the model ignores.
+    /// The store's settings, with their values, that the model ignores.
     pub unhonoured: Vec<String>,
     /// A setting without which the model's figures would be wrong, so that it must not run.
     pub lacks: Option<String>,
