@@ -2,7 +2,6 @@
 
 use super::backends::SIM;
 use super::{Plan, check, foreign};
-use crate::SimOptions;
 use crate::backends::backends;
 use crate::errors::at;
 use crate::estimate::cost;
@@ -15,15 +14,13 @@ use crate::source::builtin::{LayerFiles, is_built_in, read};
 use crate::source::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
 use crate::source::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
 use crate::source::{inherited, sources};
-use crate::workload::ObjectKind;
+use crate::store_model::{misplaced_setting, modelled};
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use tidemark_console::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
 use tidemark_console::diagnostic::source::{KeyOrValue, Source, SourceKind};
 use tidemark_core::registry::{OptionError, Options};
-use tidemark_replica::admission::AdmissionOptions;
-use tidemark_store_interface::system::ModelPreset;
 use toml::{Table, Value as Toml};
 
 /// A plan as written, before a back-end is chosen.
@@ -178,13 +175,14 @@ impl UnresolvedPlan {
         inherited::drop_conflicts(&mut layers, self.is_stored);
         let mut plan = resolve(&layers).map_err(|errors| layers.locate(errors))?;
         if !self.is_stored
-            && let Some(error) = misplaced_quorum(&plan, &layers)
+            && let Some(error) = misplaced_setting(&plan, &layers)
         {
             return Err(layers.locate(vec![error]));
         }
         // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
         if backend == SIM.0
-            && let Some(modelled) = modelled(&plan)
+            && let Some(modelled) =
+                modelled(&plan, |preset, changes| Ok(load(preset, SIM.0, changes)?.1))
         {
             let reason = |error| {
                 format!(
@@ -430,76 +428,3 @@ fn resolve(layers: &Layers) -> Result<Plan, Vec<PlanError>> {
 }
 
 const MAX_EXTENDS_DEPTH: usize = 8;
-
-/// Refuses N, R or W in `[replication]` if the plan's store has options of its own for them, and so would quietly ignore the setting. The
-/// lowest layer is exempt, because every plan needs a `[replication]`.
-fn misplaced_quorum(plan: &Plan, layers: &Layers) -> Option<PlanError> {
-    let own_options = foreign::servers(plan)?.hosting().quorum_options?;
-    let system_layer = layers.layer_of(&at("system.kind")).max(Some(1));
-    let paths = ["n", "r", "w"].map(|key| at("replication").key(key));
-    let path = paths
-        .into_iter()
-        .find(|path| layers.layer_of(path) >= system_layer)?;
-    let reason = format!(
-        "{path} is only for Tidemark's own nodes, so {} would ignore it; set {own_options}",
-        plan.system.kind
-    );
-    Some(PlanError::new(path, reason))
-}
-
-/// Returns a plan for the simulator in which the other store that `plan` runs is replaced by Tidemark's model of that store; `None` if
-/// the store has no model.
-fn modelled(plan: &Plan) -> Option<anyhow::Result<Plan>> {
-    let cluster = foreign::cluster_shape(plan);
-    let model = foreign::servers(plan)?.model(&cluster, plan.client.timeout)?;
-    Some(with_model(plan, model))
-}
-
-/// Takes the store from the `model`, and keeps the cluster, the clients, the load and the faults of `plan`.
-fn with_model(plan: &Plan, model: ModelPreset) -> anyhow::Result<Plan> {
-    // Tidemark's own nodes would accept a compare-and-set, but not atomically, and so predict losses that the store does not have.
-    let lacks = match plan.object() {
-        ObjectKind::Register => model.lacks,
-        ObjectKind::CasRegister => Some("compare-and-set".to_owned()),
-        ObjectKind::Set => Some("sets".to_owned()),
-    };
-    if let Some(feature) = lacks {
-        anyhow::bail!("only the real servers have {feature}; choose the back-end \"namespaces\"");
-    }
-
-    let cluster = toml::Value::try_from(&plan.cluster)?;
-    let mut changes = model.changes;
-    changes.extend([format!("cluster={cluster}"), "fault=[]".to_owned()]);
-    let (_, preset) = load(model.preset, SIM.0, &changes)?;
-
-    let tcp_rules = preset.network.into_iter();
-    let tcp_rules = tcp_rules.filter(|rule| rule.kind == foreign::TCP && !plan.has_tcp_links());
-    // A plan may say how its own machines deal with overload, and how long they take to start.
-    let has_own_admission = plan.admission != AdmissionOptions::default();
-    let modelled = Plan {
-        system: preset.system,
-        events: preset.events,
-        replication: preset.replication,
-        selection: preset.selection,
-        partitioner: preset.partitioner,
-        versioning: preset.versioning,
-        membership: preset.membership,
-        deletion: preset.deletion,
-        storage: preset.storage,
-        repair: preset.repair,
-        admission: if has_own_admission {
-            plan.admission.clone()
-        } else {
-            preset.admission
-        },
-        sim: SimOptions {
-            start_time: plan.sim.start_time.or(preset.sim.start_time),
-            start_wait: plan.sim.start_wait.or(preset.sim.start_wait),
-            unhonoured: model.unhonoured,
-            ..plan.sim.clone()
-        },
-        network: plan.network.iter().cloned().chain(tcp_rules).collect(),
-        ..plan.clone()
-    };
-    modelled.resolve()
-}

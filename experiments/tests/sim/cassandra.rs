@@ -62,9 +62,9 @@ fn the_model_follows_a_setting_or_names_it() {
             json!("800ms"),
         ),
         (
-            "config.max_hint_window=20s",
+            "config.max_hint_window=1d",
             "/repair/1/window",
-            json!("20s"),
+            json!("24h"),
         ),
         (
             "config.phi_convict_threshold=5",
@@ -121,7 +121,7 @@ fn the_model_follows_a_setting_or_names_it() {
         0,
     );
     let warning =
-        "The model ignores system.config.concurrent_reads, system.table.speculative_retry.";
+        r#"ignores system.config.concurrent_reads = 4, system.table.speculative_retry = "ALWAYS"."#;
     assert!(spaced(&said).contains(warning), "{said}");
 }
 
@@ -196,6 +196,9 @@ fn what_cannot_work_is_refused() {
             &["replication.r=2"],
             "cassandra would ignore it",
         ),
+        ("sim", &["storage.kind=lsm"], "cassandra would ignore it"),
+        ("sim", &["repair=[]"], "cassandra would ignore it"),
+        ("sim", &["time_scale=0.1"], "cannot be scaled"),
     ] {
         let settings = Vec::from_iter(settings.iter().map(ToString::to_string));
         let error = load("cassandra", backend, &settings)

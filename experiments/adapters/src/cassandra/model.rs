@@ -3,6 +3,7 @@
 use super::levels::ConsistencyLevel;
 use super::{CassandraOptions, ReplicationFactor};
 use serde_json::Value;
+use std::time::Duration;
 use tidemark_core::span::Span;
 use tidemark_store_interface::system::{ClusterShape, ModelPreset};
 
@@ -20,10 +21,18 @@ pub(super) fn preset(options: &CassandraOptions, cluster: &ClusterShape) -> Mode
         }
     }
 
-    let config = (options.config.iter())
-        .map(|(name, value)| (format!("system.config.{name}"), of_config(name, value)));
-    let table = (options.table.iter())
-        .map(|(name, value)| (format!("system.table.{name}"), of_table(name, value)));
+    let config = (options.config.iter()).map(|(name, value)| {
+        (
+            format!("system.config.{name} = {value}"),
+            of_config(name, value),
+        )
+    });
+    let table = (options.table.iter()).map(|(name, value)| {
+        (
+            format!("system.table.{name} = {value}"),
+            of_table(name, value),
+        )
+    });
     for (setting, changes) in config.chain(table) {
         match changes {
             Some(changes) => model.changes.extend(changes),
@@ -130,9 +139,19 @@ fn speculation(policy: &str) -> Option<String> {
     Some(format!("replication.speculate_after={after}"))
 }
 
-/// Reads a positive duration like `500ms`.
+/// Reads a positive duration as Cassandra does: a whole number and a unit, like `500ms` (DurationSpec.java).
 fn duration(text: &str) -> Option<Span> {
-    text.parse().ok().filter(|span: &Span| !span.0.is_zero())
+    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit())?);
+    let number: u32 = number.parse().ok().filter(|number| *number > 0)?;
+    let unit = match unit {
+        "ms" => Duration::from_millis(1),
+        "s" => Duration::from_secs(1),
+        "m" => Duration::from_mins(1),
+        "h" => Duration::from_hours(1),
+        "d" => Duration::from_hours(24),
+        _ => return None,
+    };
+    Some(Span(unit * number))
 }
 
 /// Where the preset has its read repair.

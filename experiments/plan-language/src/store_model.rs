@@ -1,0 +1,108 @@
+//! Puts Tidemark's model of another store in that store's place, and refuses the settings that neither of the two would follow.
+
+use crate::errors::at;
+use crate::source::layers::Layers;
+use crate::workload::ObjectKind;
+use crate::{Plan, SimOptions, foreign};
+use tidemark_console::diagnostic::error::PlanError;
+use tidemark_replica::admission::AdmissionOptions;
+use tidemark_store_interface::system::ModelPreset;
+use toml::Value as Toml;
+
+/// Resolves a built-in plan for the simulator, with changes that are written as for `--set`.
+type LoadPreset = fn(&str, &[String]) -> anyhow::Result<Plan>;
+
+/// Returns a plan for the simulator in which the other store that `plan` runs is replaced by Tidemark's model of that store; `None` if
+/// the store has no model.
+pub(crate) fn modelled(plan: &Plan, load: LoadPreset) -> Option<anyhow::Result<Plan>> {
+    let cluster = foreign::cluster_shape(plan);
+    let model = foreign::servers(plan)?.model(&cluster, plan.client.timeout)?;
+    Some(with_model(plan, model, load))
+}
+
+/// Refuses a setting that only Tidemark's own nodes follow, if the plan's store has options of its own in its place. What the plan inherits
+/// is exempt, and so is the lowest layer, because every plan needs a `[replication]`.
+pub(crate) fn misplaced_setting(plan: &Plan, layers: &Layers) -> Option<PlanError> {
+    let own_options = foreign::servers(plan)?.hosting().own_options?;
+    let kind = &plan.system.kind;
+    #[expect(clippy::float_cmp, reason = "the default is exactly 1")]
+    if plan.time_scale != 1.0 {
+        let reason =
+            format!("time_scale is set, but the timers of {kind} cannot be scaled; leave it out");
+        return Some(PlanError::new(at("time_scale"), reason));
+    }
+
+    let system_layer = layers.layer_of(&at("system.kind")).max(Some(1));
+    let settings_in = |table: &str| match layers.table.get(table) {
+        Some(Toml::Table(keys)) => keys.keys().map(|key| at(table).key(key)).collect(),
+        Some(_) => vec![at(table)],
+        None => Vec::new(),
+    };
+    let mut settings = TABLES_OF_OWN_NODES.into_iter().flat_map(settings_in);
+    let path = settings.find(|path| layers.layer_of(path) >= system_layer)?;
+    let reason = format!(
+        "{path} is only for Tidemark's own nodes, so {kind} would ignore it; set {own_options}"
+    );
+    Some(PlanError::new(path, reason))
+}
+
+/// Takes the store from the `model`, and keeps the cluster, the clients, the load and the faults of `plan`.
+fn with_model(plan: &Plan, model: ModelPreset, load: LoadPreset) -> anyhow::Result<Plan> {
+    // Tidemark's own nodes would accept a compare-and-set, but not atomically, and so predict losses that the store does not have.
+    let lacks = match plan.object() {
+        ObjectKind::Register => model.lacks,
+        ObjectKind::CasRegister => Some("compare-and-set".to_owned()),
+        ObjectKind::Set => Some("sets".to_owned()),
+    };
+    if let Some(feature) = lacks {
+        anyhow::bail!("only the real servers have {feature}; choose the back-end \"namespaces\"");
+    }
+
+    let cluster = toml::Value::try_from(&plan.cluster)?;
+    let mut changes = model.changes;
+    changes.extend([format!("cluster={cluster}"), "fault=[]".to_owned()]);
+    let preset = load(model.preset, &changes)?;
+
+    let tcp_rules = preset.network.into_iter();
+    let tcp_rules = tcp_rules.filter(|rule| rule.kind == foreign::TCP && !plan.has_tcp_links());
+    // A plan may say how its own machines deal with overload, and how long they take to start.
+    let has_own_admission = plan.admission != AdmissionOptions::default();
+    let modelled = Plan {
+        system: preset.system,
+        events: preset.events,
+        replication: preset.replication,
+        selection: preset.selection,
+        partitioner: preset.partitioner,
+        versioning: preset.versioning,
+        membership: preset.membership,
+        deletion: preset.deletion,
+        storage: preset.storage,
+        repair: preset.repair,
+        admission: if has_own_admission {
+            plan.admission.clone()
+        } else {
+            preset.admission
+        },
+        sim: SimOptions {
+            start_time: plan.sim.start_time.or(preset.sim.start_time),
+            start_wait: plan.sim.start_wait.or(preset.sim.start_wait),
+            unhonoured: model.unhonoured,
+            ..plan.sim.clone()
+        },
+        network: plan.network.iter().cloned().chain(tcp_rules).collect(),
+        ..plan.clone()
+    };
+    modelled.resolve()
+}
+
+/// The parts of a plan that configure Tidemark's own store.
+const TABLES_OF_OWN_NODES: [&str; 8] = [
+    "replication",
+    "selection",
+    "partitioner",
+    "versioning",
+    "membership",
+    "deletion",
+    "storage",
+    "repair",
+];
