@@ -1,5 +1,5 @@
 //! Explains one operation, message by message. This explanation is called its *story*. For a stale read, it includes the write that the
-//! read missed, why the replicas did not have it, and how they got it later.
+//! read missed, why the replicas did not have it, and how they got it later. For a write, it includes how each replica got it.
 
 mod anomaly;
 mod chain;
@@ -12,6 +12,7 @@ mod order;
 mod reasons;
 mod repeats;
 mod sampler;
+mod spread;
 mod timeline;
 mod trace;
 mod trace_event;
@@ -25,10 +26,13 @@ pub use sampler::{StaleRead, StaleReadSampler};
 #[cfg(test)]
 pub(crate) use trace::made;
 pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, completed_traces, traces};
+#[doc(hidden)]
+pub use trace_event::LastReceived;
 pub use wording::named;
 
 use first_pass::FirstPass;
 use reasons::{explain_causes, explain_likely_causes, explain_siblings};
+use spread::WriteSpread;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, StoreEvent};
@@ -91,7 +95,7 @@ where
     };
 
     // The second pass collects those events.
-    let mut explanation = ExplanationBuilder::new(&explained.subject);
+    let mut explanation = ExplanationBuilder::new(&explained.subject, &first_pass.finder);
     for event in events()? {
         explanation.observe(&event?);
     }
@@ -125,6 +129,8 @@ struct Explanation {
     revived: BTreeMap<NodeId, (OperationId, NodeId)>,
     /// For each write that the operation returned: the operation from which that write got its causal context, or `None` for a blind write.
     siblings: BTreeMap<OperationId, Option<OperationId>>,
+    /// For a write: when and how each node got it, in words. Otherwise empty.
+    spread: String,
 }
 
 /// Builds the `Explanation` of one operation during the second pass over the run's events.
@@ -135,10 +141,13 @@ struct ExplanationBuilder<'a> {
 }
 
 impl<'a> ExplanationBuilder<'a> {
-    fn new(subject: &'a FoundOperation) -> Self {
+    fn new(subject: &'a FoundOperation, finder: &'a OperationFinder) -> Self {
+        // Other stores do not report every way in which a replica gets a write, so a list of arrivals would mislead.
+        let is_followed = subject.operation.kind != OperationKind::Get && !finder.is_black_box();
+        let spread = is_followed.then(|| WriteSpread::new(&subject.operation, &finder.judge));
         Self {
             subject,
-            timeline: TimelineBuilder::new(subject),
+            timeline: TimelineBuilder::new(subject, spread),
             siblings: BTreeMap::new(),
         }
     }
@@ -163,6 +172,7 @@ impl<'a> ExplanationBuilder<'a> {
         let repeats = self.timeline.repeats();
         Explanation {
             revived,
+            spread: self.timeline.spread(),
             lines: self.timeline.in_order(&repeats.lines).collect(),
             remarks: repeats.remarks,
             siblings: self.siblings,
@@ -396,6 +406,7 @@ impl ExplainedOperation {
         } else {
             explain_causes(&self.subject, &self.repairs, &explanation.revived)
         };
+        text.push_str(&explanation.spread);
         if let Some(chain) = &self.subject.chain {
             text.push_str(chain);
         }

@@ -334,6 +334,63 @@ fn a_story_tells_when_a_replica_got_a_value_again_and_first() {
     assert!(first.contains("at 0.035000 s it got c1.2"), "{first}");
 }
 
+/// If this fails, `why` misses a write that arrives inside a later one, reports a loss that the disk prevented, or overlooks a replica.
+#[test]
+fn a_story_follows_a_write_through_later_writes_and_restarts() {
+    let script = "started 0
+         placed x n1 n2 n3 n4
+         c1.1 put x 0..2
+         stored 1 n1 x c1.1 Put 1 c1.1
+         stored 1 n2 x c1.1 Store 1 c1.1
+         restarted 5 n1
+         stored 5 n1 x - FetchReply 1 c1.1
+         restarted-empty 6 n2
+         c1.2 put x 10..12 from c1.1
+         stored 11 n1 x c1.2 Put 2 c1.2
+         received 20 c1.2 n5 n3 Handoff
+         stored 20 n3 x c1.2 Handoff 2 c1.2
+         restarted-empty 30 n1
+         c2.1 put x 40..42
+         stored 41 n4 x c2.1 Put 3 c2.1
+         received 50 - n3 n2 Sweep
+         stored 50 n2 x - Repair 2 c1.2
+         healed 3000";
+    let events = || Ok::<_, ()>(Script::parse(script).events.into_iter().map(Ok));
+    let write = "c1.1".parse().unwrap();
+    let told = story(write, ConflictModel::Siblings, 1.0, events);
+    let told = told.unwrap().unwrap();
+    let (_, spread) = told.split_once("Where the write went:\n").unwrap();
+    assert_eq!(
+        Vec::from_iter(spread.lines().map(str::trim)),
+        [
+            "n1 got it at 0.001000 s (the write itself)",
+            "n2 got it at 0.001000 s (the write itself)",
+            "n2 restarted without it at 0.006000 s",
+            "n3 got c1.2, which replaces it, from n5 at 0.020000 s (hint)",
+            "n2 got c1.2, which replaces it, from n3 at 0.050000 s (anti-entropy)",
+            "n4 is a replica, but has not reported storing it",
+        ]
+    );
+}
+
+/// If this fails, `why` says that a replica still lacks a delete, although it has the write that took the tombstone's place.
+#[test]
+fn a_story_follows_a_tombstone_into_the_writes_that_replace_it() {
+    let script = "started 0
+         placed x n1 n2
+         c1.1 delete x 0..2
+         stored 1 n1 x c1.1 Delete 1 c1.1
+         c2.1 put x 10..12
+         stored 11 n1 x c2.1 Put 2 c2.1
+         stored 20 n2 x - Repair 2 c2.1
+         healed 3000";
+    let events = || Ok::<_, ()>(Script::parse(script).events.into_iter().map(Ok));
+    let delete = "c1.1".parse().unwrap();
+    let told = story(delete, ConflictModel::Siblings, 1.0, events);
+    let told = told.unwrap().unwrap();
+    assert!(told.contains("n2 got c2.1, which replaces it,"), "{told}");
+}
+
 /// If this fails, `why` does not tell which replica brought a deleted value back.
 #[test]
 fn a_story_names_the_replica_that_missed_a_delete() {

@@ -136,7 +136,7 @@ impl StaleReadSampler {
 
     /// Builds the explanation of a read from the faults and events that are still remembered.
     fn explanation(&self, case: &ExplainedOperation) -> Explanation {
-        let mut explanation = ExplanationBuilder::new(&case.subject);
+        let mut explanation = ExplanationBuilder::new(&case.subject, &self.finder);
         for span in &self.faults {
             explanation.observe(&Event::Fault(Box::new(span.clone())));
         }

@@ -3,8 +3,9 @@
 use super::machine::describe_change;
 use super::order::{Envelope, Step, TimelineLine, in_causal_order};
 use super::repeats::{Delivery, Reaction, RepeatFinder, Repeats, SentMessage};
+use super::spread::WriteSpread;
 use super::trace_event::{InFlightMessages, LastReceived};
-use super::wording::{describe_read_result, ms, named};
+use super::wording::{describe_hint_or_tombstone, describe_holding, describe_read_result, ms};
 use super::{FoundOperation, staleness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -44,10 +45,12 @@ pub(super) struct TimelineBuilder<'a> {
     /// Which of two operations have returned so far: the one that is being explained, and the write that it missed.
     returned: BTreeSet<OperationId>,
     repeats: RepeatFinder,
+    /// Set if the operation is a write that can be followed to its replicas.
+    spread: Option<WriteSpread<'a>>,
 }
 
 impl<'a> TimelineBuilder<'a> {
-    pub(super) fn new(subject: &'a FoundOperation) -> Self {
+    pub(super) fn new(subject: &'a FoundOperation, spread: Option<WriteSpread<'a>>) -> Self {
         Self {
             subject,
             lines: Vec::new(),
@@ -63,6 +66,7 @@ impl<'a> TimelineBuilder<'a> {
             until: Duration::ZERO,
             returned: BTreeSet::new(),
             repeats: RepeatFinder::default(),
+            spread,
         }
     }
 
@@ -86,6 +90,11 @@ impl<'a> TimelineBuilder<'a> {
     /// Finds the timeline's lines that can be left out, because their messages only repeat a write and change nothing.
     pub(super) fn repeats(&self) -> Repeats {
         self.repeats.finish()
+    }
+
+    /// Says when and how each node got the write that is being explained. Empty for a read.
+    pub(super) fn spread(&self) -> String {
+        (self.spread.as_ref()).map_or_else(String::new, WriteSpread::text)
     }
 
     /// Drops the lines with the indices `left_out`, adds the faults that were in force and the nodes that never answered, and sorts all
@@ -155,6 +164,9 @@ impl<'a> TimelineBuilder<'a> {
         self.advance_time(event);
         self.track_machines(event);
         self.last_received.observe(event);
+        if let Some(spread) = &mut self.spread {
+            spread.observe(event);
+        }
         match event {
             Event::Invoked(invocation) if self.is_about(invocation.id) => self.begin(invocation),
             Event::Returned(operation) if self.is_about(operation.id) => self.end(operation),
@@ -276,14 +288,8 @@ impl<'a> TimelineBuilder<'a> {
         let of = upkeep
             .peer
             .map_or_else(String::new, |of| format!(" for {of}"));
-        let what = match upkeep.kind {
-            MaintenanceKind::HintKept => "keeps a hint",
-            MaintenanceKind::HintDelivered => "delivers the hint",
-            MaintenanceKind::HintPassedOn => "passes on the hint",
-            MaintenanceKind::HintExpired => "drops the expired hint",
-            MaintenanceKind::HintDropped => "has no room for a hint",
-            MaintenanceKind::Collected => "collects the tombstone",
-            _ => return,
+        let Some(what) = describe_hint_or_tombstone(upkeep.kind) else {
+            return;
         };
         let node = upkeep.node;
         let operation = upkeep.operation;
@@ -416,8 +422,8 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     /// Tracks which versions of the key a node holds. Adds a line if the explained operation or the write that it missed caused the change,
-    /// or if a replica that answered got that write or a version that the operation returned. When a write is explained, a read that found
-    /// a version also gets a line, for the sake of stores that report nothing themselves.
+    /// or if a replica that answered got that write or a version that the operation returned. When a write is explained, every repair that
+    /// brings it gets a line. So does a read that found a version, for the sake of stores that report nothing themselves.
     fn store(&mut self, stored: &StoreEvent) {
         let StoreEvent {
             at,
@@ -453,7 +459,8 @@ impl<'a> TimelineBuilder<'a> {
             && operation.kind != OperationKind::Get
             && *versions != [OperationId::NONE];
         let is_news = (brings_missed_write || returned.is_some()) && self.is_involved(*node);
-        let has_line = is_found || is_news || self.is_about(stored.operation);
+        let is_arrival = (self.spread.as_mut()).is_some_and(|spread| spread.store(stored, from));
+        let has_line = is_found || is_news || is_arrival || self.is_about(stored.operation);
         let reaction = Reaction {
             line: has_line.then_some(self.lines.len()),
             at: *at,
@@ -463,22 +470,7 @@ impl<'a> TimelineBuilder<'a> {
         if !has_line {
             return;
         }
-        let now = named(versions);
-        let what = match method {
-            Method::Get => format!("{node} returns {now}"),
-            Method::FetchReply => format!("{node} still holds {now}"),
-            _ => {
-                let mut replaced = before;
-                replaced.retain(|version| !versions.contains(version));
-                let replaced = if replaced.is_empty() || versions.is_empty() {
-                    String::new()
-                } else {
-                    format!(" in place of {}", named(&replaced))
-                };
-                let from = from.map_or_else(String::new, |from| format!(" from {from}"));
-                format!("{node} holds {now}{replaced}, by {method}{from}")
-            }
-        };
+        let what = describe_holding(stored, before, from);
         let step = Step::Store(*node, *method);
         self.add_line(*at, (Some(stored.operation), step), what);
     }

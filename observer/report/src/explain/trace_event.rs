@@ -103,10 +103,11 @@ impl TraceEvent {
 
 /// The last message that each node received: when, from which node, and of what kind.
 #[derive(Default)]
-pub(super) struct LastReceived(BTreeMap<NodeId, (Duration, NodeId, Method)>);
+pub struct LastReceived(BTreeMap<NodeId, (Duration, NodeId, Method)>);
 
 impl LastReceived {
-    pub(super) fn observe(&mut self, event: &Event) {
+    /// Processes the next event of the run.
+    pub fn observe(&mut self, event: &Event) {
         if let Event::Received {
             at,
             from,
@@ -120,10 +121,13 @@ impl LastReceived {
     }
 
     /// The node whose message caused this store event. `None` if the sender is unknown or is a client.
-    pub(super) fn sender(&self, stored: &StoreEvent) -> Option<NodeId> {
+    #[must_use]
+    pub fn sender(&self, stored: &StoreEvent) -> Option<NodeId> {
         let (at, from, method) = *self.0.get(&stored.node)?;
         // A store event belongs to the last message received only if both have the same time and method.
-        let is_cause = (at, method) == (stored.at, stored.method);
+        // The exception is a node that has begun an exchange of anti-entropy: it stores the peer's answer as a repair.
+        let is_pulled = method == Method::Sweep && stored.method == Method::Repair;
+        let is_cause = at == stored.at && (method == stored.method || is_pulled);
         (is_cause && from.role() != Role::Client).then_some(from)
     }
 }

@@ -1,8 +1,10 @@
 //! Phrases that several parts of an operation's explanation share.
 
 use std::time::Duration;
-use tidemark_core::event::Operation;
-use tidemark_core::id::OperationId;
+use tidemark_core::event::{Operation, StoreEvent};
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::message::Method;
 use tidemark_stats::words::milliseconds;
 
 /// Says which versions a read returned and which nodes answered it, as in "returned c1.7, from n2 n3".
@@ -10,6 +12,49 @@ pub(super) fn describe_read_result(read: &Operation) -> String {
     let nodes: Vec<String> = read.answered.iter().map(ToString::to_string).collect();
     let versions = named(&read.versions);
     format!("returned {versions}, from {}", nodes.join(" "))
+}
+
+/// Says what a node holds after a change, as in "n2 holds c1.7 in place of c1.3, by Store from n1". `before` is what it held until then.
+pub(super) fn describe_holding(
+    stored: &StoreEvent,
+    before: Vec<OperationId>,
+    sender: Option<NodeId>,
+) -> String {
+    let StoreEvent {
+        node,
+        method,
+        versions,
+        ..
+    } = stored;
+    let now = named(versions);
+    match method {
+        Method::Get => format!("{node} returns {now}"),
+        Method::FetchReply => format!("{node} still holds {now}"),
+        _ => {
+            let mut replaced = before;
+            replaced.retain(|version| !versions.contains(version));
+            let replaced = if replaced.is_empty() || versions.is_empty() {
+                String::new()
+            } else {
+                format!(" in place of {}", named(&replaced))
+            };
+            let from = sender.map_or_else(String::new, |sender| format!(" from {sender}"));
+            format!("{node} holds {now}{replaced}, by {method}{from}")
+        }
+    }
+}
+
+/// Says what a node does with a hint or a tombstone. `None` for other background work.
+pub(super) fn describe_hint_or_tombstone(kind: MaintenanceKind) -> Option<&'static str> {
+    match kind {
+        MaintenanceKind::HintKept => Some("keeps a hint"),
+        MaintenanceKind::HintDelivered => Some("delivers the hint"),
+        MaintenanceKind::HintPassedOn => Some("passes on the hint"),
+        MaintenanceKind::HintExpired => Some("drops the expired hint"),
+        MaintenanceKind::HintDropped => Some("has no room for a hint"),
+        MaintenanceKind::Collected => Some("collects the tombstone"),
+        _ => None,
+    }
 }
 
 /// Lists versions by the IDs of the writes that created them, or returns "nothing" if there are none.
