@@ -22,6 +22,7 @@ mod plots;
 mod plotted_numbers;
 mod promise_histories;
 mod read_adaptation;
+mod repair_stories;
 mod role_faults;
 mod routes;
 mod scripts;
