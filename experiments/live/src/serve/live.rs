@@ -88,6 +88,7 @@ pub(super) async fn page(
                     ul #faults {}
                 }
             }
+            div #repair {}
             h2 { "What clients see" }
             div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
             p.note.key {

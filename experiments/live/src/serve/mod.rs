@@ -3,12 +3,16 @@
 //! The server reads a run only through its files, and changes it only through its control service. So it works for every system, and a slow
 //! browser cannot delay a run.
 
+mod divergence;
 mod guard;
+mod hints;
 mod layout;
 mod links;
 mod live;
 mod membership;
 mod picture;
+mod repair_view;
+mod repairs;
 mod results;
 mod shares;
 mod state;

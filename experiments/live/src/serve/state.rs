@@ -1,7 +1,10 @@
 //! What the live view knows about a run, and how each event of the run's history changes that.
 
+use super::divergence::Divergence;
+use super::hints::KeptHints;
 use super::links::LinkStates;
 use super::membership::Membership;
+use super::repairs::RepairLog;
 use super::shares::KeyShares;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -30,6 +33,9 @@ pub(super) struct RunState {
     pub(super) links: LinkStates,
     pub(super) membership: Membership,
     pub(super) shares: KeyShares,
+    pub(super) divergence: Divergence,
+    pub(super) hints: KeptHints,
+    pub(super) repairs: RepairLog,
     /// The nodes that are down or paused.
     stopped: BTreeMap<NodeId, MachineChange>,
     /// For each pair of nodes, whether the first believes the second to be up, suspect or down.
@@ -60,6 +66,9 @@ impl RunState {
             links: LinkStates::default(),
             membership: Membership::of(&record.plan),
             shares: KeyShares::default(),
+            divergence: Divergence::default(),
+            hints: KeptHints::default(),
+            repairs: RepairLog::default(),
             stopped: BTreeMap::new(),
             beliefs: BTreeMap::new(),
             leaders: BTreeMap::new(),
@@ -79,6 +88,9 @@ impl RunState {
     pub(super) fn observe(&mut self, event: &Event) {
         let verdict = self.narrator.observe(event);
         self.membership.observe(event);
+        self.divergence.observe(event);
+        self.hints.observe(event);
+        self.repairs.observe(event);
         match event {
             Event::Returned(operation) if operation.purpose.is_measured() => {
                 let is_stale = matches!(verdict, Some(Verdict::Judged(judgement)) if judgement.staleness.is_some());

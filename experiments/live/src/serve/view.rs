@@ -1,7 +1,7 @@
 //! Renders the words and tables of the live view that change during a run.
 
-use super::picture;
 use super::state::RunState;
+use super::{picture, repair_view};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -28,6 +28,7 @@ pub(super) fn update(run: &RunState) -> Value {
             "cluster": picture::cluster(run).into_string(),
             "beliefs": beliefs(run).into_string(),
             "faults": in_force(run).into_string(),
+            "repair": repair_view::section(run).into_string(),
             "calls": calls(run).into_string(),
             "reads": reads(run).into_string(),
         },

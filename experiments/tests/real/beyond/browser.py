@@ -64,8 +64,9 @@ def live():
     expect(page.locator(".ring line.cut")).to_have_count(4)
     expect(stale()).to_have_text(re.compile(r"^[3-9]\d(\.\d)?%"))
     expect(page.locator("#beliefs td.down")).to_have_count(8)
+    expect(page.locator("#repair")).to_contain_text(re.compile(r"keeps \d+ hints? for n3"))
     page.locator("#reads").hover()
-    read = page.locator("#reads button", has_text="cut by a partition").first
+    read = page.locator("#reads button", has_text=re.compile("cut by a partition|hint pending|several causes")).first
     read.click()
     name = read.get_attribute("value")
     expect(page.locator("#story")).to_contain_text(re.compile(rf"^{name}  get .*It is stale.*n3 is cut off", re.DOTALL))
@@ -80,6 +81,7 @@ def live():
     expect(page.locator(".ring line.healthy")).to_have_count(10)
     expect(page.locator("#beliefs td.down")).to_have_count(0)
     expect(stale()).to_have_text(re.compile(r"^\d(\.\d+)?%"))
+    expect(page.get_by_text("0 hints", exact=True)).to_be_visible()
     run.send_signal(signal.SIGINT)
     page.get_by_role("link", name="Read its report").click()
     expect(page.locator("#faults")).to_contain_text("n3 is cut off")
