@@ -1,7 +1,6 @@
 //! Runs on real processes with `--live`, or with nodes on other hosts.
 
 use crate::cluster::ControlService;
-use crate::serve::show;
 use anyhow::anyhow;
 use tidemark_analysis::record::{ClusterLock, RunFolder};
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
@@ -37,11 +36,11 @@ pub fn run(
         .transpose()?;
     let (folder, record) = create()?;
     let mut controls = lock
-        .map(|lock| ControlService::open(lock, &folder, &record))
+        .map(|lock| ControlService::open(lock, &request.out, &folder, &record))
         .transpose()?;
     let mut execute = |run: &RunContext, folder: &RunFolder, _: &RunManifest| {
         let steering: &mut dyn LiveFaultInjector = match &mut controls {
-            Some(controls) => show(&request.out, folder).map(|()| controls)?,
+            Some(controls) => controls,
             None => &mut (),
         };
         in_real_time(run, folder, hosts.as_ref(), steering).map(Into::into)

@@ -2,8 +2,9 @@
 
 use super::faults::FaultTable;
 use super::service::{ControlCommand, ControlServer, internal, reply};
+use crate::serve::show;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tidemark_analysis::record::{ClusterLock, ClusterRecord, RunFolder};
 use tidemark_core::clock::Clock;
 use tidemark_core::id::NodeId;
@@ -21,6 +22,8 @@ pub(crate) struct ControlService {
     faults: FaultTable,
     lock: ClusterLock,
     cluster_record: ClusterRecord,
+    /// The folder for results, which contains `folder`.
+    out: PathBuf,
     folder: RunFolder,
     runtime: Runtime,
 }
@@ -28,6 +31,7 @@ pub(crate) struct ControlService {
 impl ControlService {
     pub(crate) fn open(
         lock: ClusterLock,
+        out: &Path,
         folder: &RunFolder,
         record: &RunManifest,
     ) -> anyhow::Result<Self> {
@@ -46,6 +50,7 @@ impl ControlService {
             server,
             faults: FaultTable::new(record.plan.clone(), folder),
             lock,
+            out: out.to_owned(),
             folder: folder.clone(),
             runtime,
         })
@@ -112,7 +117,9 @@ impl LiveFaultInjector for ControlService {
     fn begin(&mut self, clock: Clock, nodes: BTreeMap<NodeId, String>) -> anyhow::Result<()> {
         self.cluster_record.epoch_ns = clock.epoch_ns();
         self.cluster_record.nodes = nodes;
-        self.lock.say(&self.cluster_record)
+        self.lock.say(&self.cluster_record)?;
+        // A page that is opened before the record exists has its buttons disabled, so its address is printed only now.
+        show(&self.out, &self.folder)
     }
 
     fn steer(&mut self, run: &RunContext, target: &mut dyn FaultTarget) -> anyhow::Result<()> {

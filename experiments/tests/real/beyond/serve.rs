@@ -82,6 +82,31 @@ fn faults_by_hand_reach_every_kind_of_system() {
     }
 }
 
+/// If this fails, a browser that opens the printed address at once gets a page whose buttons stay disabled.
+#[test]
+fn the_buttons_work_as_soon_as_the_address_is_printed() {
+    let Some(()) = installed("curl") else { return };
+    let folder = TempDir::new().unwrap();
+    let log = folder.path().join("said");
+    let mut run = tidemark(folder.path(), "run classroom --live --set client.rate=5");
+    run.stdout(Stdio::null());
+    let mut run = Running(run.stderr(fs::File::create(&log).unwrap()).spawn().unwrap());
+    let url = tidemark_test_support::wait_for("the address is printed", || {
+        let said = fs::read_to_string(&log).ok()?;
+        Some(
+            said.split_once("live view: ")?
+                .1
+                .split_once('\n')?
+                .0
+                .to_owned(),
+        )
+    });
+    let page = curl(&[&url]);
+    assert!(page.contains("<fieldset>"), "{page}");
+    ends(&mut tidemark(folder.path(), "cluster down"), 0);
+    run.0.wait().unwrap();
+}
+
 /// If this fails, the view shows the wrong members, gives an arc to a node that is no member, or trips over a double click.
 #[test]
 fn the_view_follows_the_members() {
@@ -226,7 +251,7 @@ fn status(url: &str, options: &[&str]) -> String {
     )
 }
 
-fn curl(words: &[&str]) -> String {
+pub(super) fn curl(words: &[&str]) -> String {
     let output = Command::new("curl")
         .args(["--silent", "--insecure", "--noproxy", "*"])
         .args(words)
