@@ -61,7 +61,8 @@ pub(super) struct Arguments {
     /// Keep the history of every run of a sweep; by default, a sweep keeps none.
     #[arg(long)]
     keep: bool,
-    /// Keep only the figures and the report, not the history. For a simulated run this saves time, and `tidemark why` still works.
+    /// Keep only the figures and the report, not the history. This saves disk space and CPU time, and `tidemark why` still works for a
+    /// simulated run.
     #[arg(long, conflicts_with_all = ["keep", "live", "shard"])]
     no_history: bool,
     /// Number of runs at a time in a sweep: by default one per core in `sim`, and one in `namespaces`. In `real`, it is always one.
