@@ -1,15 +1,16 @@
 //! `tidemark shell`: a session that remembers the context of each key's last answer, and sends it with the next write.
 
 use super::cluster::{ClusterFolder, FaultArguments, StatusArguments};
-use super::{cluster, feed, ring, update, why};
+use super::{cluster, feed, kv, ring, update, why};
 use bytes::Bytes;
-use clap::{Parser, Subcommand};
+use clap::error::ContextKind;
+use clap::{Args as _, Parser, Subcommand};
 use rustyline::DefaultEditor;
 use rustyline::error::ReadlineError;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use tidemark_analysis::name;
-use tidemark_console::program::program;
+use tidemark_console::program::{program, quoted};
 use tidemark_console::terminal::print;
 use tidemark_core::event::OperationKind;
 use tidemark_core::id::OperationId;
@@ -49,6 +50,9 @@ enum ShellCommand {
         /// How many replicas must answer.
         #[arg(long)]
         r: Option<u32>,
+        /// Read only what the contacted node holds itself.
+        #[arg(long, conflicts_with = "r")]
+        local: bool,
     },
     /// Write a key; this supersedes what the session has last seen of it.
     Put {
@@ -185,15 +189,28 @@ impl Shell {
         if words.is_empty() {
             return Ok(NextAction::Continue);
         }
-        let word = match CommandLine::try_parse_from(words) {
+        let word = match CommandLine::try_parse_from(&words) {
             Ok(words) => words.word,
+            Err(error) if is_only_for_terminal(&words) => {
+                let flag = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+                let words = Vec::from_iter(words.iter().map(|word| quoted(word)));
+                anyhow::bail!(
+                    "the shell does not take {}; in another terminal, run `{} {}`, and choose the node with --node",
+                    flag.unwrap_or_default(),
+                    program(),
+                    words.join(" ")
+                );
+            }
             Err(error) => {
                 print(&error.render().to_string())?;
                 return Ok(NextAction::Continue);
             }
         };
         match word {
-            ShellCommand::Get { key, r: quorum } => {
+            ShellCommand::Get {
+                key, local: true, ..
+            } => self.ask(OperationKind::Get, key, |_| RequestKind::Probe)?,
+            ShellCommand::Get { key, r: quorum, .. } => {
                 let needs = ReadQuorumOptions {
                     quorum,
                     ..ReadQuorumOptions::default()
@@ -328,6 +345,18 @@ impl Shell {
         self.selector = selector;
         Ok(())
     }
+}
+
+/// True if the words, which the shell has refused, are a valid `get`, `put` or `delete` outside the shell.
+fn is_only_for_terminal(words: &[String]) -> bool {
+    let command = clap::Command::new("tidemark").disable_help_flag(true);
+    let command = match words.first().map(String::as_str) {
+        Some("get") => kv::GetArguments::augment_args(command),
+        Some("put") => kv::PutArguments::augment_args(command),
+        Some("delete") => kv::DeleteArguments::augment_args(command),
+        Some(_) | None => return false,
+    };
+    command.try_get_matches_from(words).is_ok()
 }
 
 fn write_options(quorum: Option<u32>) -> WriteQuorumOptions {

@@ -338,6 +338,7 @@ fn the_shell_remembers_contexts_and_survives_mistakes() {
         "put cart both --w 3",
         "get cart",
         "pt cart x",
+        "get absent --local",
         "use n2",
         &format!("use {}", deployment.address(2).clone()),
         "forget cart",
@@ -354,6 +355,7 @@ fn the_shell_remembers_contexts_and_survives_mistakes() {
     assert!(said("cart: 1 version\n  #1 pears ") < said("cart: 2 siblings"));
     assert!(said("put cart <value> supersedes them all") < said("cart: 1 version\n  both "));
     assert!(said("unrecognized subcommand 'pt'") < said("no cluster is up"));
+    said("absent: not found");
     said("cart was not read in this session");
     assert!(!shell.said.contains("never"), "{}", shell.said);
 }
@@ -403,7 +405,7 @@ fn a_shell_breaks_and_heals_the_cluster_that_is_up() {
         "the replicas of cart are n",
         "ended: partition-1",
         "  new ",
-        "unknown key \"lost\"",
+        "unknown key lost",
         "no fault is active",
     ] {
         let index = rest.find(part);
