@@ -7403,6 +7403,7 @@ pub mod cluster_client {
             self
         }
         /// Starts a fault. INVALID_ARGUMENT says what is wrong with it, and what the choices are.
+        /// ABORTED says that the fault names a role while no node leads; the call may then be repeated.
         pub async fn fault(
             &mut self,
             request: impl tonic::IntoRequest<super::ClusterFaultRequest>,
@@ -7560,6 +7561,7 @@ pub mod cluster_server {
     #[async_trait]
     pub trait Cluster: std::marker::Send + std::marker::Sync + 'static {
         /// Starts a fault. INVALID_ARGUMENT says what is wrong with it, and what the choices are.
+        /// ABORTED says that the fault names a role while no node leads; the call may then be repeated.
         async fn fault(
             &self,
             request: tonic::Request<super::ClusterFaultRequest>,
