@@ -14,7 +14,7 @@ use tidemark_store_interface::system::ServerSlot;
 pub(super) fn check_config(config: &BTreeMap<String, Value>) -> Result<(), OptionError> {
     match RESERVED_KEYS.iter().find(|key| config.contains_key(**key)) {
         Some(key) => Err(OptionError::of(
-            &format!("config.{key}"),
+            format!("config.{key}"),
             format!("config.{key} is set, but the run chooses it for each server; leave it out"),
         )),
         None => Ok(()),
