@@ -4,7 +4,11 @@ use crate::backends::SIM;
 use crate::cluster::zone_balance::planned_imbalance;
 use crate::estimate::run_time;
 use crate::faults::machine::FaultKind;
+use crate::figures::oracle;
+use crate::keys::REPORT;
+use crate::vary::fault_and_phase_names;
 use crate::{Fault, Plan, Sweep, workload};
+use tidemark_console::diagnostic::path::Path;
 use tidemark_core::span::Span;
 use tidemark_replica::admission::OverloadPolicy;
 use tidemark_replica::replication::quorum::FailedWrite;
@@ -65,6 +69,22 @@ pub fn warning_of_other_seeds(plan: &Plan, seeds: &[u64]) -> Option<String> {
         })?;
         Some(format!("Seed {seed}: {warning}"))
     })
+}
+
+/// A warning for each figure in the sweep's `report` that is about a phase that none of its cells can have. For a goal, that is an error.
+/// A report gets only a warning, because a plan may inherit it and replace the faults.
+#[must_use]
+pub fn unknown_phases(sweep: &Sweep) -> Vec<String> {
+    let names = fault_and_phase_names(&sweep.cells);
+    let root = Path::default().key(REPORT);
+    let figures = sweep.report.iter().enumerate();
+    figures
+        .filter_map(|(position, figure)| oracle::phase(root.index(position), figure, &names))
+        .map(|error| match error.help {
+            Some(help) => format!("{}; {help}", error.reason),
+            None => error.reason,
+        })
+        .collect()
 }
 
 fn setting_warnings(plan: &Plan) -> impl Iterator<Item = String> {

@@ -412,7 +412,7 @@ fn cell_names(axes: &[Axis]) -> Vec<CellName> {
 }
 
 /// The names of the faults and the named phases of all cells.
-fn fault_and_phase_names(cells: &[Cell]) -> BTreeSet<String> {
+pub(crate) fn fault_and_phase_names(cells: &[Cell]) -> BTreeSet<String> {
     let faults = cells.iter().flat_map(|cell| text::faults(&cell.plan));
     let phases = cells.iter().flat_map(|cell| &cell.plan.phase);
     faults

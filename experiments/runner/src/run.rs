@@ -38,6 +38,7 @@ use tidemark_analysis::record::{RunFolder, SweepManifest, lean, point_latest};
 use tidemark_core::event::Milestone;
 use tidemark_core::registry::{Options, find};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
+use tidemark_plan_language::advice::unknown_phases;
 use tidemark_plan_language::backends::PLANNED_FOR;
 use tidemark_plan_language::shard::Shard;
 use tidemark_plan_language::workload::unhonoured;
@@ -176,6 +177,9 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
     };
     let backend = find("back-end", ENTRIES, carrier)?;
     let sweep = draft.sweep(backend.name)?;
+    for warning in unknown_phases(&sweep) {
+        eprintln!("warning: {}", escaped(&warning));
+    }
     let single_run = match &request.cell {
         None if sweep.varies() => {
             return checked_sweep(sweep, vec![backend.name.to_owned()]);

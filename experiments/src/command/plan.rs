@@ -131,6 +131,9 @@ fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
     if let Some(warning) = plans.iter().copied().find_map(zone_warning) {
         text += &format!("warning: {}\n", escaped(&warning));
     }
+    for warning in advice::unknown_phases(&sweep) {
+        text += &format!("warning: {}\n", escaped(&warning));
+    }
     if let Some(suggestion) = advice::reported_figures(&sweep) {
         text += suggestion;
         text.push('\n');

@@ -121,8 +121,27 @@ impl<'a> CommandLine<'a> {
         };
         let usage = text_of(error, ContextKind::InvalidArg)?;
         let name = usage.split(' ').next()?.strip_prefix("--")?;
+        if ["seed", "seeds"].contains(&name)
+            && let Some(flags) = self.for_range_of_seeds(error)
+        {
+            return Some(format!("--{name} takes {wanted}; {flags}"));
+        }
         let help = self.flag(name)?.get_help()?;
         Some(format!("--{name} takes {wanted}, without a unit. {help}"))
+    }
+
+    /// Says how to get the seeds of a range like `1-3`; `None` if the value is no range, or if the command lacks the flags for one.
+    fn for_range_of_seeds(&self, error: &clap::Error) -> Option<String> {
+        self.flag("seed").and(self.flag("seeds"))?;
+        let range = text_of(error, ContextKind::InvalidValue)?;
+        let mut signs = ["..=", "..", "-", ":"].into_iter();
+        let (first, last) = signs.find_map(|sign| range.split_once(sign))?;
+        let first: u64 = first.parse().ok()?;
+        let last: u64 = last.parse().ok()?;
+        let count = last.checked_sub(first)?.checked_add(1)?;
+        Some(format!(
+            "for the seeds {first} to {last}, use `--seed {first} --seeds {count}`"
+        ))
     }
 
     /// The command's flag with this long name, or with this alias.

@@ -44,6 +44,13 @@ fn the_remedy_for_a_wrong_plan_works() {
         @ | seeds = 5 | seed = { count = 5 } under [vary] | vary.seed = { count = 5 }
         @ | [sweep];r = [1, 2] | "replication.r" = [1, 2] | [vary];"replication.r" = [1, 2]
         @ | repair = "none" | repair=[]
+        @ | [repair];hinted_handoff = false | repair = [] turns off all | repair = []
+        @ | [repair];hinted_handoff = false | repair = [{ kind = "read" }, { kind = "anti-entropy" }]
+        @ | [repair];kind = "read" | [[repair]] | [[repair]];kind = "read"
+        @ | [client];distribution = "zipfian" | workload = { kind = "zipf", keys = 1000, reads = 0.5, value_bytes = 100 }
+        @ | [goals];stale = "< 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
+        @ | [goal];stale = "< 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
+        @;metric = "stale";at_most = 0.01 | [goal] | [[goal]]
         @ | report = "stale" | report = ["stale"]
         @ | goal = "stale <= 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
         [[repair]];kind = @ | "merkle" | did you mean `anti-entropy`? | "anti-entropy"
@@ -109,6 +116,12 @@ fn a_guessed_flag_or_command_leads_to_the_right_one() {
             "run quickstart --seeds 1..5",
             "--seeds takes one whole number",
         ),
+        ("run quickstart --seeds 1-3", "`--seed 1 --seeds 3`"),
+        ("run quickstart --seed 4..=5", "`--seed 4 --seeds 2`"),
+        ("run quickstart --seeds 3-1", "without a unit"),
+        ("plot results --type bar", "`--x` decides the kind of plot"),
+        ("observe --format csv", "summary.csv"),
+        ("why results --key 17", "stale.csv"),
         ("run -f plan.toml", "give <PLAN> without a flag"),
         ("run quickstart -o here", "`--out <OUT>`"),
         ("cluster up quickstart --duration 5m", "`--for <TIME>`"),
@@ -129,6 +142,49 @@ fn a_guessed_flag_or_command_leads_to_the_right_one() {
         assert!(
             said.contains(tip) && !said.contains("'-- -"),
             "{line}: {said}"
+        );
+    }
+}
+
+/// If this fails, a misspelt plan file does not lead to the file beside it, or leads to a file that only has the same ending.
+#[test]
+fn a_misspelt_file_leads_to_the_similar_one() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("mine")).unwrap();
+    for file in ["base.toml", "a.toml", "mine/outage.toml"] {
+        fs::write(folder.path().join(file), "").unwrap();
+    }
+    for (typed, hint) in [
+        ("base.tml", "; did you mean base.toml?"),
+        ("mine/outge.toml", "; did you mean mine/outage.toml?"),
+        ("quickstrat", "; did you mean quickstart?"),
+        ("b.toml", ". No file"),
+    ] {
+        let (_, said) = tidemark(folder.path(), &["plan", "check", typed]);
+        assert!(said.contains(&format!("{typed:?}{hint}")), "{said}");
+    }
+}
+
+/// If this fails, a report about a phase that does not exist is accepted in silence or stops the plan, or a real phase gets a warning.
+#[test]
+fn a_report_about_an_unknown_phase_gets_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let plan = r#"
+        extends = "quickstart"
+        duration = "2s"
+        client.rate = 50
+        report = ["stale during outage", "stale during partition", "stale during after outage", "stale during faults"]
+        fault = [{ name = "outage", at = "1500ms", for = "200ms", loss = 0.1 }]
+    "#;
+    fs::write(folder.path().join("plan.toml"), plan).unwrap();
+    for line in ["plan check plan.toml", "run plan.toml --backend sim"] {
+        let (code, said) = tidemark(folder.path(), &Vec::from_iter(line.split(' ')));
+        assert_eq!(code, Some(0), "{said}");
+        assert_eq!(said.matches("warning: report[").count(), 1, "{said}");
+        assert!(
+            said.contains("report[1] is about the phase \"partition\"")
+                && said.contains("active faults: outage"),
+            "{said}"
         );
     }
 }

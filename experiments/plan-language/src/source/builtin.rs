@@ -5,10 +5,11 @@ use crate::source::sources::ProtocolSources;
 use crate::source::stored::upgraded;
 use serde::Deserialize as _;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::io::Error;
 use std::path::Path;
 use tidemark_console::bundle::{plan_names, plans};
-use tidemark_console::diagnostic::error::meant;
+use tidemark_console::diagnostic::error::{meant, meant_closely};
 use tidemark_console::diagnostic::source::{Source, SourceKind};
 use tidemark_console::diagnostic::{MissingPlan, source};
 use tidemark_console::limited::{MAX_RESULT_BYTES, read_at_most};
@@ -72,18 +73,33 @@ pub(crate) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
 }
 
 /// The plan that the user may have meant by a name that does not exist: a file without its `.toml`, a built-in plan without its folder, or
-/// a misspelled built-in plan.
+/// a misspelled file or built-in plan.
 fn similar_plan(plan: &str) -> Option<String> {
     let file = format!("{plan}.toml");
     if Path::new(&file).exists() {
         return Some(file);
     }
-    let plan = plan.strip_suffix(".toml").unwrap_or(plan);
-    let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, rest)| rest == plan);
+    let name = plan.strip_suffix(".toml").unwrap_or(plan);
+    let is_in_folder = |other: &&str| other.split_once('/').is_some_and(|(_, rest)| rest == name);
     let in_folder = plan_names().into_iter().find(is_in_folder);
     in_folder
-        .or_else(|| meant(plan, plan_names()))
         .map(str::to_owned)
+        .or_else(|| similar_file(Path::new(plan)))
+        .or_else(|| meant(name, plan_names()).map(str::to_owned))
+}
+
+/// The `.toml` file in the folder of `missing` that has nearly the same name.
+fn similar_file(missing: &Path) -> Option<String> {
+    let folder = Path::new(".").join(missing.parent()?);
+    let entries = folder.read_dir().ok()?.flatten();
+    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    // The names are sorted, so that a tie does not depend on the file system.
+    let names = BTreeSet::from_iter(names);
+    // With their common ending, all short names would be alike.
+    let stems = names.iter().filter_map(|name| name.strip_suffix(".toml"));
+    let stem = meant_closely(missing.file_stem()?.to_str()?, stems)?;
+    let file = missing.with_file_name(format!("{stem}.toml"));
+    Some(file.display().to_string())
 }
 
 /// Reads the name and the text of the plan from a result's manifest. The text has every default as it was when the plan ran.

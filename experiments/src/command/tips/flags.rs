@@ -28,6 +28,9 @@ pub(super) fn for_guessed_flag(line: &CommandLine<'_>, flag: &str) -> Option<Str
             program()
         ));
     }
+    if let Some(advice) = for_own_way(line.command.get_name(), name) {
+        return Some(advice.to_owned());
+    }
     // `--seeds` and `--for` are simpler than the keys of the plan that they stand for, so flags come first.
     let synonyms = Guess::rights(FLAGS, name).filter_map(|right| line.flag(right));
     let usages = Vec::from_iter(synonyms.filter_map(with_usage));
@@ -105,6 +108,24 @@ pub(super) fn for_stray_word(line: &CommandLine<'_>, word: &str) -> Option<Strin
             "put a value with spaces in quotes. Or {}",
             for_any_flag(line)
         ),
+    })
+}
+
+/// Says how `command` does without the flag `name`, if no other flag simply takes its place.
+fn for_own_way(command: &str, name: &str) -> Option<&'static str> {
+    Some(match (command, name) {
+        ("plot", "type" | "kind" | "style" | "chart" | "bar" | "line" | "scatter") => {
+            "`--x` decides the kind of plot: curves for an axis of numbers, points for an axis of categories, and a trade-off for a \
+            figure. There are no bar charts; `--data FILE` writes the numbers for another tool"
+        }
+        ("observe", "format" | "csv") => {
+            "for CSV, read summary.csv in the result's folder; for JSON, use `--json`"
+        }
+        ("why", "key" | "client" | "op" | "id") => {
+            "name one operation after the run's folder, like `c3.17`. In that folder, stale.csv lists the stale reads with their keys, \
+            and ops.csv lists all operations"
+        }
+        _ => return None,
     })
 }
 

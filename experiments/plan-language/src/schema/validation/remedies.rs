@@ -211,6 +211,11 @@ const KEY_ADVICE: &[KeyAdvice] = &[
     ),
     advice(
         &[PLAN],
+        "goals slo slos sla",
+        "the key is `goal`: write it like goal = [{ metric = \"stale\", at_most = 0.01 }], or add --goal 'stale <= 1%'",
+    ),
+    advice(
+        &[PLAN],
         "kind",
         "name its table too, as in `versioning.kind`",
     ),
@@ -274,6 +279,11 @@ const KEY_ADVICE: &[KeyAdvice] = &[
         LOAD,
         "throughput qps rps ops ops_per_second operations requests",
         "the load is `client.rate` operations a second, for the plan's `duration`",
+    ),
+    advice(
+        LOAD,
+        "distribution key_distribution request_distribution requestdistribution zipf zipfian",
+        "the kind of [workload] says how keys are chosen, like workload = { kind = \"zipf\", keys = 1000, reads = 0.5, value_bytes = 100 }; `client.arrivals` says when operations start",
     ),
     advice(
         LOAD,

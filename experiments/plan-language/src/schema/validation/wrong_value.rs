@@ -1,6 +1,7 @@
 //! The error for a value of the wrong type or with an unknown word, with an example of a right value.
 
 use super::remedies::{last_key, meant_word};
+use crate::keys::KIND;
 use crate::schema::form::{fits, kind, required, shown, wanted, words};
 use serde_json::Value;
 use tidemark_console::diagnostic::error::PlanError;
@@ -109,7 +110,7 @@ fn example(value: &Value, path: &Path) -> Option<String> {
         }
         "slow" => format!("slow = {{ node = {node:?}, factor = 10 }}"),
         "clock" => "clock = { node = \"n1\", offset = \"200ms\" }".to_owned(),
-        "goal" if !value.is_object() => {
+        "goal" if value.get("metric").is_none() => {
             "goal = [{ metric = \"stale\", at_most = 0.01 }], or add --goal 'stale <= 1%'"
                 .to_owned()
         }
@@ -130,11 +131,14 @@ fn list(forms: &[&Value], value: &Value, path: &Path) -> Option<String> {
         return Some(format!("write {path} = {:?}", Vec::from_iter(words)));
     }
     Some(match (path.steps(), value) {
+        // Without a kind, double brackets would only lead to the next error.
+        ([PathSegment::Key(key)], _) if key == "repair" && value.get(KIND).is_none() => {
+            "list the repairs that you want, like repair = [{ kind = \"read\" }, { kind = \"anti-entropy\" }]; \
+            a kind that is not listed, such as \"hint\", is off, and repair = [] turns off all"
+                .to_owned()
+        }
         ([PathSegment::Key(_)], Value::Object(_)) => {
             format!("write it in double brackets: [[{path}]], or with --set as {path}=[{{ … }}]")
-        }
-        ([PathSegment::Key(key)], _) if key == "repair" => {
-            "write it like repair = [{ kind = \"read\" }, { kind = \"anti-entropy\" }]".to_owned()
         }
         ([PathSegment::Key(key)], _) if key == "fault" => {
             "write it like fault = [{ at = \"2s\", crash = \"n1\" }]".to_owned()
