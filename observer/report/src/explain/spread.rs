@@ -19,7 +19,7 @@ pub(super) struct WriteSpread<'a> {
     /// The key's replicas, according to its latest placement.
     replicas: Vec<NodeId>,
     /// A node that lacks the write has no entry.
-    holders: BTreeMap<NodeId, Holding>,
+    holders: BTreeMap<NodeId, StoredForm>,
     changes: Vec<Change>,
     /// The versions of the key that each node has stored since it last started.
     versions: BTreeMap<NodeId, Vec<OperationId>>,
@@ -30,7 +30,7 @@ pub(super) struct WriteSpread<'a> {
 
 /// The form in which a node has a write.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Holding {
+enum StoredForm {
     Itself,
     /// The node has stored another version in its place. What happens at the node afterwards is that version's story.
     Replaced,
@@ -87,7 +87,7 @@ impl<'a> WriteSpread<'a> {
                 change: MachineChange::Restarted | MachineChange::RestartedEmpty,
             } => {
                 self.versions.remove(node);
-                if self.holders.get(node) == Some(&Holding::Itself) {
+                if self.holders.get(node) == Some(&StoredForm::Itself) {
                     self.holders.remove(node);
                     self.record(*at, *node, ChangeKind::LostInRestart);
                 }
@@ -103,14 +103,14 @@ impl<'a> WriteSpread<'a> {
         let has_itself = stored.versions.contains(&self.write.id);
         match self.holders.get(&node) {
             None => return self.arrive(stored, sender),
-            Some(Holding::Itself) if stored.versions.is_empty() => {
+            Some(StoredForm::Itself) if stored.versions.is_empty() => {
                 self.holders.remove(&node);
                 self.record(at, node, ChangeKind::Removed);
             }
-            Some(Holding::Itself) if !has_itself => {
-                self.holders.insert(node, Holding::Replaced);
+            Some(StoredForm::Itself) if !has_itself => {
+                self.holders.insert(node, StoredForm::Replaced);
             }
-            Some(Holding::Itself | Holding::Replaced) => {}
+            Some(StoredForm::Itself | StoredForm::Replaced) => {}
         }
         false
     }
@@ -155,9 +155,9 @@ impl<'a> WriteSpread<'a> {
         let has_itself = stored.versions.contains(&write);
         let mut versions = stored.versions.iter().copied();
         let (version, holding) = if has_itself {
-            (write, Holding::Itself)
+            (write, StoredForm::Itself)
         } else if let Some(later) = versions.find(|version| self.is_replaced_by(*version)) {
-            (later, Holding::Replaced)
+            (later, StoredForm::Replaced)
         } else {
             return false;
         };
