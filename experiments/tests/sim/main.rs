@@ -11,6 +11,7 @@ mod failures;
 mod found;
 mod key_sets;
 mod last_copies;
+mod left_out_replicas;
 mod levels;
 mod machines;
 mod moving;

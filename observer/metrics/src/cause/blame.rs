@@ -155,7 +155,7 @@ impl Evidence {
         }
     }
 
-    /// Infers why a node lacked a write that has no messages of its own, as in a replicated log or in another store.
+    /// Infers why a node lacked a write if the write's own messages do not show it. A replicated log and another store have no such messages.
     fn likely_cause(
         &self,
         read: &Operation,
@@ -167,6 +167,10 @@ impl Evidence {
         let begun = write.map_or(finish, |write| write.begun);
         if self.appends.has_log() {
             return self.behind_the_log(node, &read.key, begun, asked);
+        }
+
+        if let Some(cause) = write.and_then(|write| self.left_out_as_down(node, write, finish)) {
+            return cause;
         }
 
         let lost_during_write = || {

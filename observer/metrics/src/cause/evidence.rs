@@ -1,5 +1,6 @@
 //! What is remembered of writes, messages and machines to explain why a replica lacked a write.
 
+use super::beliefs::DownBeliefs;
 use super::connection::ClosedConnections;
 use super::custom::CustomMessages;
 use super::fate::MessageFate;
@@ -46,6 +47,7 @@ pub struct Evidence {
     pub(super) has_moved_keys: bool,
     /// The state changes of each machine, in order of time.
     pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
+    pub(super) beliefs: DownBeliefs,
     /// When each node last removed the tombstone of each key.
     pub(super) collected: FastMap<(NodeId, Bytes), Duration>,
     pub(super) faults: Vec<FaultSpan>,
@@ -90,6 +92,7 @@ impl Evidence {
             replicas: FastMap::default(),
             has_removal: false,
             machines: BTreeMap::new(),
+            beliefs: DownBeliefs::default(),
             collected: FastMap::default(),
             faults: Vec::new(),
             streams: DisturbedStreams::default(),
@@ -277,7 +280,7 @@ impl Evidence {
         }
     }
 
-    /// Records the background work that can explain a missing write: hints, removed tombstones, and moves of keys.
+    /// Records the background work that can explain a missing write: hints, beliefs about peers, removed tombstones, and moves of keys.
     fn upkeep(&mut self, upkeep: &MaintenanceEvent) {
         let MaintenanceEvent {
             at,
@@ -308,6 +311,8 @@ impl Evidence {
                     write.hints.retain(|hint| hint.target != *target);
                 }
             }
+            (MaintenanceKind::BelievesDown, Some(peer)) => self.beliefs.begin(*node, *peer, *at),
+            (MaintenanceKind::BelievesUp, Some(peer)) => self.beliefs.end(*node, *peer, *at),
             (MaintenanceKind::RemovalBegan, _) => {
                 self.has_removal = true;
                 self.has_moved_keys = true;

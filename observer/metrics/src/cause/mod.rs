@@ -10,6 +10,7 @@
 
 mod anomaly;
 mod attempt;
+mod beliefs;
 mod blame;
 mod connection;
 mod custom;

@@ -52,4 +52,38 @@ impl Evidence {
         let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
         Some(self.machine(Cause::Paused, node, at, change))
     }
+
+    /// Explains a write that left `node` out, without a hint, because the coordinator believed it to be down. The cause is what had led to
+    /// that belief, and may have been over by the time of the write. `finish` is the time at which the write finished.
+    pub(super) fn left_out_as_down(
+        &self,
+        node: NodeId,
+        write: &WriteTrace,
+        finish: Duration,
+    ) -> Option<Attribution> {
+        let mut legs = write.legs.iter();
+        if legs.any(|leg| leg.to == node && leg.fate.is_some()) {
+            return None;
+        }
+        write.coordinators().find_map(|coordinator| {
+            let while_written = Period::new(write.begun, finish);
+            let since = self.beliefs.since(coordinator, node, while_written)?;
+            match self.state(node, since) {
+                Some((at, change)) if change.is_death() => {
+                    Some(self.machine(Cause::Down, node, at, change))
+                }
+                Some((at, change @ MachineChange::Paused)) => {
+                    Some(self.machine(Cause::Paused, node, at, change))
+                }
+                _ => {
+                    let fault =
+                        self.cut_between(&[coordinator], &[node], Period::instant(since))?;
+                    Some(Attribution {
+                        cause: Cause::Cut,
+                        fault: Some(fault),
+                    })
+                }
+            }
+        })
+    }
 }
