@@ -30,6 +30,20 @@ fn a_run_explains_its_count_of_operations_and_a_latency_of_0() {
     );
 }
 
+/// If this fails, a sweep's latency of 0 ms names no remedy, or one that does not help.
+#[test]
+fn a_sweep_says_how_to_avoid_a_latency_of_0() {
+    let bench = Workbench::with_plan(SHORT);
+    let sweep = "run plan.toml --vary replication.w=1,2 --seeds 2 --report latency_get_ok_p50_ms";
+    let remedy = "add a [[network]] rule with links = \"clients\"";
+    let said = spaced(&bench.says(&format!("{sweep} --set network=[]"), 0));
+    assert!(said.contains(remedy), "{said}");
+
+    let delayed = "network=[{links='clients',latency={constant='1ms'}}]";
+    let said = spaced(&bench.says(&format!("{sweep} --set {delayed}"), 0));
+    assert!(!said.contains("A latency is 0 ms"), "{said}");
+}
+
 /// If this fails, the latency of a few survivors passes for that of a cell, or nothing names the setting that refused the others.
 #[test]
 fn a_lean_sweep_shows_failures_beside_the_latency_and_names_the_shedding() {

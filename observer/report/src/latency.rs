@@ -63,7 +63,10 @@ pub(crate) fn legend_of_cells(
     let mut values = latencies
         .flat_map(|figure| cells().filter_map(|cell| figures.figure(cell, figure.name)?.value));
     if values.any(|value| value == 0.0) {
-        sentences.push(format!("A latency is 0 ms if {WHY_ZERO}."));
+        sentences.push(format!(
+            "A latency is 0 ms if {WHY_ZERO}. To delay the clients' messages too, add a [[network]] rule with links = \"clients\" and a \
+             latency."
+        ));
     }
     sentences
 }
