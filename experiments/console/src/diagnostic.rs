@@ -10,7 +10,7 @@ use crate::bundle::plan_names;
 #[derive(Debug, thiserror::Error)]
 pub enum MissingPlan {
     /// Neither a file nor a built-in plan has this name.
-    #[error("there is no plan {name:?}{hint} No file has that name either. The built-in plans are \
+    #[error("there is no plan {name:?}, as a file or built in{hint} The built-in plans are \
         {}", plan_names().join(", "))]
     Missing {
         /// The name as given.

@@ -122,7 +122,7 @@ impl<'a> CommandLine<'a> {
         let usage = text_of(error, ContextKind::InvalidArg)?;
         let name = usage.split(' ').next()?.strip_prefix("--")?;
         if ["seed", "seeds"].contains(&name)
-            && let Some(flags) = self.for_range_of_seeds(error)
+            && let Some(flags) = self.for_several_seeds(error)
         {
             return Some(format!("--{name} takes {wanted}; {flags}"));
         }
@@ -130,12 +130,16 @@ impl<'a> CommandLine<'a> {
         Some(format!("--{name} takes {wanted}, without a unit. {help}"))
     }
 
-    /// Says how to get the seeds of a range like `1-3`; `None` if the value is no range, or if the command lacks the flags for one.
-    fn for_range_of_seeds(&self, error: &clap::Error) -> Option<String> {
+    /// Says how to get the seeds of a range like `1-3`, or of a list like `1,2,3`. `None` if the value is neither, or if the command lacks
+    /// the flags for it.
+    fn for_several_seeds(&self, error: &clap::Error) -> Option<String> {
         self.flag("seed").and(self.flag("seeds"))?;
-        let range = text_of(error, ContextKind::InvalidValue)?;
+        let seeds = text_of(error, ContextKind::InvalidValue)?;
+        if self.flag("vary").is_some() && seeds.split(',').all(|seed| seed.parse::<u64>().is_ok()) {
+            return Some(format!("for these seeds, use `--vary seed={seeds}`"));
+        }
         let mut signs = ["..=", "..", "-", ":"].into_iter();
-        let (first, last) = signs.find_map(|sign| range.split_once(sign))?;
+        let (first, last) = signs.find_map(|sign| seeds.split_once(sign))?;
         let first: u64 = first.parse().ok()?;
         let last: u64 = last.parse().ok()?;
         let count = last.checked_sub(first)?.checked_add(1)?;

@@ -38,6 +38,15 @@ fn the_remedy_for_a_wrong_plan_works() {
         [client];timeout = @ | 5 s | "5s"
         [workload];reads = @ | 90% | write the share 0.9 | 0.9
         [workload];@ = 0.9 | read_ratio | did you mean `reads`? | reads
+        @ | client.read_ratio = 0.9 | `workload.reads` | workload.reads = 0.9
+        @ | question = “Why?” | use straight quotes | question = "Why “stale”?"
+        @ | hinted_handoff = false | repair = [{ kind = "read" }, { kind = "anti-entropy" }]
+        @ | hints = true | add { kind = "hint" } | repair = [{ kind = "hint" }];replication.missed_write = "hint"
+        @ | anti_entropy = false | repair = [{ kind = "read" }]
+        @ | loss = 0.1 | replace the inherited | [[network]];links = "peers";loss = 0.1
+        @ | repair = ["read"] | a table with the key kind | repair = [{ kind = "read" }]
+        [vary];@ = ["1s", "2s"] | "fault[1].for" | the last is fault[0] | "fault[0].for"
+        [vary];"replication.w" = @ | "1..3" | [1, 2, 3]
         @ | workload.rate = 90 | `client.rate` | client.rate = 90
         @ | num_nodes = 4 | `cluster.nodes` | cluster.nodes = 4
         @ | duration: "30s" | key = "value" | duration = "30s"
@@ -104,7 +113,14 @@ fn a_guessed_flag_or_command_leads_to_the_right_one() {
         ("run --time-limit quickstart", "`--set duration=30s`"),
         ("plan check quickstart --nodes=7", "`--set cluster.nodes=7`"),
         ("run quickstart --client.rate 9", "`--set client.rate="),
-        ("run quickstart --loss 0.1", "network=[{ loss = 0.1 }]"),
+        (
+            "run quickstart --loss 0.1",
+            "loss = 0.1 }]'`. That replaces",
+        ),
+        ("run quickstart --seeds 1,2,4", "`--vary seed=1,2,4`"),
+        ("run quickstart --format csv", "summary.csv"),
+        ("report", "report.html"),
+        ("observe --open", "report.html"),
         ("run quickstart --colour", "`--set KEY=VALUE`"),
         ("run quickstart --bakend sim", "'--backend'"),
         ("run quickstart replication.r=2", "`--set replication.r=2`"),
@@ -158,10 +174,11 @@ fn a_misspelt_file_leads_to_the_similar_one() {
         ("base.tml", "; did you mean base.toml?"),
         ("mine/outge.toml", "; did you mean mine/outage.toml?"),
         ("quickstrat", "; did you mean quickstart?"),
-        ("b.toml", ". No file"),
+        ("b.toml", ". The built-in"),
     ] {
         let (_, said) = tidemark(folder.path(), &["plan", "check", typed]);
-        assert!(said.contains(&format!("{typed:?}{hint}")), "{said}");
+        let expected = format!("{typed:?}, as a file or built in{hint}");
+        assert!(spaced(&said).contains(&expected), "{said}");
     }
 }
 
@@ -187,6 +204,19 @@ fn a_report_about_an_unknown_phase_gets_a_warning() {
             "{said}"
         );
     }
+}
+
+/// If this fails, someone who forgets the unit `pt` gets a hundredth of the precision without being told.
+#[test]
+fn a_precision_without_a_unit_is_spelt_out() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "run quickstart --backend sim --set duration=2s --set fault=[] --set client.rate=50 --precision 0.25";
+    let (code, said) = tidemark(folder.path(), &Vec::from_iter(line.split(' ')));
+    assert_eq!(code, Some(0), "{said}");
+    assert!(
+        spaced(&said).contains("±0.25 (that is 25pt, not 0.25pt)"),
+        "{said}"
+    );
 }
 
 /// If this fails, a tip repeats a word that holds a password.

@@ -28,7 +28,7 @@ pub struct Precision {
 pub struct Target {
     pub metric: String,
     pub tolerance: Tolerance,
-    /// The tolerance as the user wrote it.
+    /// The tolerance as the user wrote it, with an explanation if that is easy to misread.
     pub text: String,
 }
 

@@ -4,7 +4,7 @@ use crate::keys::{MAX, PRECISION, SEED, VARY};
 use crate::source::short_forms::{self, change};
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_console::diagnostic::path::Path;
-use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_sweep::SweepFacts;
 use tidemark_sweep::precision::{Precision, Target, Tolerance};
 use toml::{Table, Value as Toml};
@@ -101,10 +101,18 @@ fn parse_target(figure: &FigureDefinition<'_>, text: &str) -> Option<Target> {
     let text = text.trim().trim_start_matches(['±', '+']);
     let tolerance = change(text, figure.unit)?;
     let (Tolerance::Relative(size) | Tolerance::Absolute(size)) = tolerance;
+    // A bare number is a share, but is easily typed for that many points, so the sweep's outcome says how it was read.
+    let is_bare_share = figure.unit == Unit::Share && text.parse::<f64>().is_ok();
+    let text = if is_bare_share {
+        let points = (size * 1e8).round() / 1e6;
+        format!("{text} (that is {points}pt, not {text}pt)")
+    } else {
+        text.to_owned()
+    };
     (size > 0.0 && size.is_finite()).then(|| Target {
         metric: figure.name.to_owned(),
         tolerance,
-        text: text.to_owned(),
+        text,
     })
 }
 

@@ -92,6 +92,9 @@ pub(crate) fn wanted(forms: &[&Value]) -> String {
     // If each alternative is a table with one required key, those keys tell the alternatives apart.
     let tags: Vec<_> = forms.iter().flat_map(|form| required(form)).collect();
     if forms.len() > 1 && wanted == ["a table"] && tags.len() == forms.len() {
+        if tags.iter().all(|tag| *tag == tags[0]) {
+            return format!("a table with the key {}", tags[0]);
+        }
         return format!("a table with one of: {}", tags.join(", "));
     }
     if let [form] = forms

@@ -410,9 +410,12 @@ fn set_at_path(table: &mut Table, path: &Path, value: Toml) -> Result<(), String
                 inner.entry(key.clone()).or_insert_with(empty)
             }
             (Toml::Array(list), PathSegment::Index(index)) => {
-                let length = list.len();
-                list.get_mut(*index).ok_or_else(|| {
-                    format!("{here} has {length} elements, counted from 0, but no element {index}")
+                let last = list.len().checked_sub(1);
+                list.get_mut(*index).ok_or_else(|| match last {
+                    Some(last) => format!(
+                        "there is no {here}[{index}]; elements are counted from 0, and the last is {here}[{last}]"
+                    ),
+                    None => format!("there is no {here}[{index}], because {here} is empty; set the whole list"),
                 })?
             }
             (Toml::Array(list), PathSegment::Key(key)) => {

@@ -37,6 +37,14 @@ impl SyntaxMistake {
             );
             return Some(Self::new("it looks like YAML or JSON", remedy));
         }
+        // Slides and word processors curl the quotes that one types. Within a text in straight quotes, curly ones are valid.
+        let mut outside_quotes = line.split('#').next()?.split('"').step_by(2);
+        if outside_quotes.any(|part| part.contains(['“', '”', '„', '‘', '’'])) {
+            return Some(Self::new(
+                "this line has curly quotes",
+                "use straight quotes, like key = \"value\"",
+            ));
+        }
         // The parser may stop anywhere within a value.
         if !before.contains('=') || line.matches('"').count() % 2 == 1 {
             return None;

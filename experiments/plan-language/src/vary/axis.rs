@@ -68,7 +68,7 @@ impl Axis {
                 let advice = match name {
                     "seeds" => format!("write seed = {{ count = {other} }}"),
                     _ => format!(
-                        "if {name:?} is a setting, list its values; otherwise give a table of named cases"
+                        "if {name:?} is a setting, list its values, like [1, 2, 3]; otherwise give a table of named cases"
                     ),
                 };
                 let reason = format!("{path} is {other}; {advice}");

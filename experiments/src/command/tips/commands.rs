@@ -16,6 +16,11 @@ pub(super) fn for_unknown_command(line: &CommandLine<'_>, word: &str) -> String 
         [name] if name == "plan" => OF_PLAN,
         _ => &[],
     };
+    if line.names.is_empty() && word == "report" {
+        return format!(
+            "open results/latest/report.html in a browser, or print its summary with `{program} observe`"
+        );
+    }
     if let Some(right) = Guess::rights(guesses, word).next() {
         return format!("try `{program} {right}`");
     }
@@ -63,7 +68,7 @@ const OF_PROGRAM: &[Guess] = &[
     Guess::new("stop", "cluster down"),
     Guess::new("crash kill", CRASH),
     Guess::new("partition isolate inject", PARTITION),
-    Guess::new("report summary analyze analyse stats", "observe"),
+    Guess::new("summary analyze analyse stats", "observe"),
     Guess::new("view open ui dashboard web live", "serve"),
     Guess::new("init create", "plan new mine.toml"),
     Guess::new("validate lint", "plan check mine.toml"),

@@ -118,8 +118,11 @@ fn for_own_way(command: &str, name: &str) -> Option<&'static str> {
             "`--x` decides the kind of plot: curves for an axis of numbers, points for an axis of categories, and a trade-off for a \
             figure. There are no bar charts; `--data FILE` writes the numbers for another tool"
         }
-        ("observe", "format" | "csv") => {
+        ("run" | "observe", "format" | "csv") => {
             "for CSV, read summary.csv in the result's folder; for JSON, use `--json`"
+        }
+        ("run" | "observe", "open" | "html" | "browser") => {
+            "every run writes a report; open results/latest/report.html in a browser"
         }
         ("why", "key" | "client" | "op" | "id") => {
             "name one operation after the run's folder, like `c3.17`. In that folder, stale.csv lists the stale reads with their keys, \
@@ -144,8 +147,10 @@ fn for_plan(line: &CommandLine<'_>, name: &str, value: Option<&str>) -> Option<S
         ));
     }
     if let Some(setting) = Guess::rights(LISTS, name).next() {
+        let program = program();
         return Some(format!(
-            "set the plan's whole list, like `--set {}`",
+            "set the plan's whole list, like `--set {}`. That replaces the list, so repeat the entries that are to stay; `{program} plan \
+            show PLAN` prints them",
             quoted(setting)
         ));
     }
@@ -249,9 +254,12 @@ const SETTINGS: &[Guess] = &[
 const LISTS: &[Guess] = &[
     Guess::new(
         "latency delay",
-        r#"network=[{ latency = { constant = "50ms" } }]"#,
+        r#"network=[{ links = "peers", latency = { constant = "50ms" } }]"#,
     ),
-    Guess::new("loss drop packet-loss", "network=[{ loss = 0.1 }]"),
+    Guess::new(
+        "loss drop packet-loss",
+        r#"network=[{ links = "peers", loss = 0.1 }]"#,
+    ),
     Guess::new(
         "partition fault faults nemesis",
         r#"fault=[{ at = "2s", for = "3s", partition = { isolate = "n1" } }]"#,

@@ -227,12 +227,12 @@ const KEY_ADVICE: &[KeyAdvice] = &[
     advice(
         STORE,
         "latency delay",
-        "write a [[network]] with latency = { constant = \"50ms\" }, or add --set 'network=[{ latency = { constant = \"50ms\" } }]'",
+        "write a [[network]] with links = \"peers\" and latency = { constant = \"50ms\" }. Your rules replace the inherited ones, so repeat those that are to stay",
     ),
     advice(
         STORE,
         "loss packet_loss",
-        "write a [[network]] with loss = 0.1, or add --set 'network=[{ loss = 0.1 }]'",
+        "write a [[network]] with links = \"peers\" and loss = 0.1. Your rules replace the inherited ones, so repeat those that are to stay",
     ),
     advice(
         &[PLAN, "cluster", "client", "system"],
@@ -257,17 +257,17 @@ const KEY_ADVICE: &[KeyAdvice] = &[
     advice(
         STORE,
         "hints hint hinted_handoff",
-        "write a [[repair]] with kind = \"hint\", and set replication.missed_write = \"hint\"; or extend \"systems/dynamo-2007\", which has a sloppy quorum",
+        "list all repairs that you want: repair = [{ kind = \"read\" }, { kind = \"anti-entropy\" }] has no hints. To have hints, add { kind = \"hint\" }; a strict quorum then needs replication.missed_write = \"hint\"",
     ),
     advice(
         STORE,
         "read_repair",
-        "write a [[repair]] with kind = \"read\"; for no repair at all, write repair = []",
+        "list all repairs that you want: repair = [{ kind = \"read\" }] has only read repair, and repair = [] has none",
     ),
     advice(
         STORE,
         "anti_entropy merkle",
-        "write a [[repair]] with kind = \"anti-entropy\"",
+        "list all repairs that you want: repair = [{ kind = \"read\" }, { kind = \"anti-entropy\" }] has anti-entropy, and repair = [{ kind = \"read\" }] does not",
     ),
     advice(STORE, "servers", "the number of nodes is `cluster.nodes`"),
     advice(
@@ -284,6 +284,11 @@ const KEY_ADVICE: &[KeyAdvice] = &[
         LOAD,
         "distribution key_distribution request_distribution requestdistribution zipf zipfian",
         "the kind of [workload] says how keys are chosen, like workload = { kind = \"zipf\", keys = 1000, reads = 0.5, value_bytes = 100 }; `client.arrivals` says when operations start",
+    ),
+    advice(
+        &[PLAN, "cluster", "client"],
+        "read read_ratio read_fraction read_share read_percent",
+        "the share of reads is `workload.reads`, from 0 to 1",
     ),
     advice(
         LOAD,
