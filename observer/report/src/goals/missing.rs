@@ -146,9 +146,9 @@ impl<'a> MissingEvidence<'a> {
     /// Describes how the missing observations break the goal. Returns `None` unless enough of them are known to be beyond the goal's limit.
     #[must_use]
     pub fn breach(&self, goal: &Oracle) -> Option<String> {
-        let limit = goal.at_most?;
+        goal.at_most?;
         let is_beyond_limit = |missing: &&MissingObservations| match missing.value {
-            MissingValue::AtLeast(_) => shortest(missing, self.figure.unit) > limit,
+            MissingValue::AtLeast(_) => exceeds(goal, shortest(missing, self.figure.unit)),
             // The other figures of losses are about one way of losing a write, which is not known.
             MissingValue::Lost => self.figure.subject() == Subject::LostWrites,
             MissingValue::Unknown | MissingValue::AtMost(_) => false,
@@ -161,7 +161,7 @@ impl<'a> MissingEvidence<'a> {
         let is_broken = match self.figure.percentile() {
             Some(percentile) => self.breaks_percentile(goal, percentile, count, total(&hopeful)),
             None if self.is_of_distribution() => {
-                self.lowest_mean(&[&certain[..], &hopeful].concat()) > limit
+                exceeds(goal, self.lowest_mean(&[&certain[..], &hopeful].concat()))
             }
             None => goal.judge(&self.shifted(self.shift_by(count))) == Verdict::Fails,
         };
@@ -194,12 +194,12 @@ impl<'a> MissingEvidence<'a> {
                     .is_some_and(|best| goal.judge(&best) == Verdict::Fails)
             }
             // An operation that has been open for long may still be refused, and then never counts towards a latency.
-            (None, Some(limit)) if self.figure.subject() == Subject::Latency => {
-                self.lowest_mean(&hopeful) > limit
+            (None, _) if self.figure.subject() == Subject::Latency => {
+                exceeds(goal, self.lowest_mean(&hopeful))
             }
-            (None, Some(limit)) => {
+            (None, _) => {
                 let unfinished = self.missing.iter().filter(|missing| missing.is_unfinished);
-                self.lowest_mean(&Vec::from_iter(unfinished)) > limit
+                exceeds(goal, self.lowest_mean(&Vec::from_iter(unfinished)))
             }
         };
         reason.cause = self.after_measurement(&reason.cause) + ", which could change the result";
@@ -217,15 +217,15 @@ impl<'a> MissingEvidence<'a> {
     /// The observations that were still under way at the end, and that could have ended within the goal's limit.
     fn hopeful(&self, goal: &Oracle) -> Vec<&MissingObservations> {
         // For the share of fresh reads at some age, a write ends well if it arrives by that age.
-        let limit = match self.figure.over_seeds {
-            Aggregation::FreshAt(age) => Some(age.0.as_secs_f64() * 1e3),
-            _ => goal.at_most,
+        let is_too_late = |time| match self.figure.over_seeds {
+            Aggregation::FreshAt(age) => time > age.0.as_secs_f64() * 1e3,
+            _ => exceeds(goal, time),
         };
         let may_end_well = |missing: &&MissingObservations| {
             // Siblings end only under load, which a longer `settle` does not bring.
             missing.is_unfinished
                 && missing.kind != ObservationKind::SiblingLifetime
-                && limit.is_none_or(|limit| shortest(missing, self.figure.unit) <= limit)
+                && !is_too_late(shortest(missing, self.figure.unit))
         };
         self.missing.iter().filter(may_end_well).collect()
     }
@@ -443,6 +443,11 @@ fn main_of<'a>(
         reason.cause += &format!(" ({})", counted(count, "cases"));
     }
     Some((main, reason))
+}
+
+/// True if `value` is above the goal's upper limit by more than the figure's rounding can explain.
+fn exceeds(goal: &Oracle, value: f64) -> bool {
+    (goal.bounds()).any(|bound| value > bound.limit && !bound.holds(value))
 }
 
 /// The lower bound on each of the durations that were not observed.
