@@ -42,9 +42,12 @@ pub(super) fn check_closed_loop(drawn: &DrawnPlan, _: &SimulatedRun) -> Findings
     };
 
     // The law holds only below saturation. Otherwise the open loop is still working off one stall when the next begins.
-    let [quiet, between] = ["quiet", "between faults"]
-        .map(|phase| open_run.value(&format!("latency_put_ok_p50_ms during {phase}")));
-    if between > quiet.map(|ms| 2.0 * ms + 1.0) {
+    let is_saturated = ["get", "put"].into_iter().any(|kind| {
+        let [quiet, between] = ["quiet", "between faults"]
+            .map(|phase| open_run.value(&format!("latency_{kind}_ok_p50_ms during {phase}")));
+        between > quiet.map(|ms| 2.0 * ms + 1.0)
+    });
+    if is_saturated {
         return Findings::default();
     }
 
@@ -58,8 +61,8 @@ pub(super) fn check_closed_loop(drawn: &DrawnPlan, _: &SimulatedRun) -> Findings
     let waits = closed_run
         .operations()
         .filter(|operation| operation.purpose.is_measured())
-        .map(|operation| operation.returned - operation.intended);
-    let longest_wait_ms = waits.max().unwrap_or_default().as_secs_f64() * 1e3;
+        .map(wait_ms);
+    let longest_wait_ms = waits.fold(0.0, f64::max);
     let mut goals = Vec::new();
     for name in open_run.rows.keys() {
         let Some(figure) = FigureDefinition::named(name).filter(|figure| figure.phase().is_none())
@@ -82,7 +85,7 @@ pub(super) fn check_closed_loop(drawn: &DrawnPlan, _: &SimulatedRun) -> Findings
             Subject::Latency
                 if value > 4.0 * calm.max(tail.unwrap_or(0.0))
                     && longest_wait_ms >= value
-                    && is_clear_miss(&open_run, &figure, value / 2.0) =>
+                    && is_clear_miss(&open_run, &figure, value / 2.0, longest_wait_ms) =>
             {
                 goals.push(at_most(name, value / 2.0))
             }
@@ -116,11 +119,14 @@ fn fails_by_stalls(run: &SimulatedRun) -> bool {
     2 * failed().filter(is_stalled).count() > failed().count()
 }
 
-/// False if a percentile lies at the edge of the stalls: a few requests fewer would bring it within `limit_ms`.
-fn is_clear_miss(run: &SimulatedRun, figure: &FigureDefinition<'_>, limit_ms: f64) -> bool {
-    let Some(percentile) = figure.percentile() else {
-        return true;
-    };
+/// True if the requests that met a stall are clearly enough to put the figure beyond `limit_ms`, which is half its value. False if a
+/// percentile lies at the edge of the stalls, or if a mean comes from the backlog after them. No stall is longer than `stall_ms`.
+fn is_clear_miss(
+    run: &SimulatedRun,
+    figure: &FigureDefinition<'_>,
+    limit_ms: f64,
+    stall_ms: f64,
+) -> bool {
     let kinds = [
         ("get", OperationKind::Get),
         ("delete", OperationKind::Delete),
@@ -129,25 +135,29 @@ fn is_clear_miss(run: &SimulatedRun, figure: &FigureDefinition<'_>, limit_ms: f6
         .into_iter()
         .find(|(name, _)| figure.stem().contains(name));
     let kind = kind.map_or(OperationKind::Put, |(_, kind)| kind);
-    let own = run
-        .operations()
-        .filter(|operation| operation.purpose.is_measured() && operation.kind == kind);
+    let own = Vec::from_iter(
+        run.operations()
+            .filter(|operation| operation.purpose.is_measured() && operation.kind == kind),
+    );
     // Requests that are slow without a stall say nothing about this law.
-    let stalls = Vec::from_iter(run.events.iter().filter_map(|event| match event {
-        Event::Fault(stall) => Some(stall),
-        _ => None,
-    }));
+    let stalls = Vec::from_iter(run.fault_spans());
     let meets_stall = |operation: &Operation| {
         stalls
             .iter()
             .any(|stall| stall.from <= operation.returned && operation.intended <= stall.until)
     };
-    let are_slow = Vec::from_iter(own.map(|operation| {
-        (operation.returned - operation.intended).as_secs_f64() * 1e3 > limit_ms
-            && meets_stall(operation)
-    }));
-    let slow = are_slow.iter().filter(|is_slow| **is_slow).count();
-    slow as f64 > 1.25 * (1.0 - percentile) * are_slow.len() as f64 + 3.0
+    let stalled = own.iter().filter(|operation| meets_stall(operation));
+    let stalled_ms = stalled.map(|operation| wait_ms(operation));
+    let Some(percentile) = figure.percentile() else {
+        let total_ms: f64 = own.iter().map(|operation| wait_ms(operation)).sum();
+        return stalled_ms.map(|ms| ms.min(stall_ms)).sum::<f64>() > MARGIN * total_ms / 2.0;
+    };
+    let slow = stalled_ms.filter(|ms| *ms > limit_ms).count();
+    slow as f64 > MARGIN * (1.0 - percentile) * own.len() as f64 + 3.0
+}
+
+fn wait_ms(operation: &Operation) -> f64 {
+    (operation.returned - operation.intended).as_secs_f64() * 1e3
 }
 
 /// Requires that no goal is missed in the first run, and met in the second.
@@ -243,4 +253,6 @@ fn reporter(event: &Event) -> Option<NodeId> {
 
 /// A node's process reports its events this often, so a kill loses at most so much of them.
 const UNREPORTED: Duration = Duration::from_millis(100);
+/// A miss is clear if the stalls cause this many times what it takes.
+const MARGIN: f64 = 1.25;
 const P90: Statistic = STATISTICS[2];
