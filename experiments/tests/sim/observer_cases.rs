@@ -92,6 +92,37 @@ fn a_closed_loop_hides_no_slow_failures() {
     assert!(spaced(&said).contains("closed loop did not send"), "{said}");
 }
 
+/// If this fails, a stall goes unnoticed because it has held up only write-backs, which no figure counts.
+#[test]
+fn a_closed_loop_also_waits_for_its_write_backs() {
+    let bench = Workbench::with_plan(
+        "duration = '12s'
+        client = { count = 3, arrivals = 'closed', think = '200us', update = 'blind', reconcile = 'write-back' }
+        workload = { keys = 1, reads = 0.8 }
+        network = [{ links = 'clients', methods = ['Put'], latency.constant = '80ms' }]
+        fault = [{ at = '3s', for = '300ms', pause = 'all' }]",
+    );
+    let said = bench.says("run plan.toml --goal latency_get_ok_p99_ms<=20ms", 10);
+    assert!(spaced(&said).contains("closed loop did not send"), "{said}");
+}
+
+/// If this fails, short stalls are assumed to fail no request, although the clients' attempts have timed out in them.
+#[test]
+fn retries_show_that_a_short_stall_can_fail_requests() {
+    let bench = Workbench::with_plan(
+        "duration = '4s'
+        client = { count = 6, arrivals = 'closed', think = '5ms', update = 'blind', retries = 1, timeout = '40ms' }
+        fault = [{ at = '1700ms', every = '300ms', for = '60ms', pause = 'all' }]",
+    );
+    let said = bench.says("run plan.toml --goal availability>=99%", 10);
+    assert!(spaced(&said).contains("closed loop did not send"), "{said}");
+    bench.says(
+        "run plan.toml --goal availability>=99% --set client.timeout=1s",
+        0,
+    );
+    bench.says("run plan.toml --goal latency_get_ok_max_ms<=200ms", 0);
+}
+
 /// If this fails, `why` calls a live replica down, although only the node that should have relayed the write to it was.
 #[test]
 fn why_names_a_dead_relay() {

@@ -12,7 +12,7 @@
 //!
 //! The missing requests are estimated from the clients' *usual pace*: their pace before the first fault or, if that time is too short,
 //! under the fewest faults. A stall of less than 100 ms that ends in an answer counts only for latency, because it is assumed to cause no
-//! timeout.
+//! timeout. That assumption is dropped if a client had to retry a request.
 //!
 //! Reference: G. Tene, “How NOT to measure latency” (2013), which calls this coordinated omission.
 
@@ -20,12 +20,12 @@ use super::scope::{RunParts, Scope};
 use crate::metric::RunContext;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Operation, OperationKind};
+use tidemark_core::event::{Operation, OperationKind, Purpose};
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
 use tidemark_stats::rate::DistributionSummary;
 use tidemark_stats::spread::{Distribution, MS};
-use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
+use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind, ReasonKind};
 
 /// Tracks how long the clients of a closed loop wait for answers, to estimate how many requests they failed to send during stalls.
 #[derive(Clone, Default)]
@@ -44,10 +44,11 @@ pub(super) struct BlockedClients {
     waits: u64,
     /// The total number of operations that clients have waited for, over all of `groups`. One wait can span several operations.
     operations: u64,
+    has_retries: bool,
 }
 
-/// A client's wait for one request of the workload, with everything that belongs to it: retries, the read before a write, or the reads of
-/// a scan. All these operations have the same intended start.
+/// A client's wait for one request of the workload, with everything that belongs to it: retries, the read before a write, the reads of a
+/// scan, or the write-back of siblings. All but the write-back have the same intended start.
 #[derive(Clone, Copy)]
 struct Wait {
     from: Duration,
@@ -107,9 +108,11 @@ struct Activity {
 }
 
 impl BlockedClients {
-    /// Adds a request of the measured load that has returned.
+    /// Adds a request of the measured load that has returned, or a write-back. No figure counts a write-back, but its client waits for it.
     pub(super) fn add(&mut self, request: &Operation, parts: RunParts<'_>) {
-        self.operations += 1;
+        let is_write_back = request.purpose == Purpose::Reconcile;
+        self.operations += u64::from(!is_write_back);
+        self.has_retries |= request.attempts > 1;
         let client = request.id.issuer();
         let now = Progress {
             operations: self.operations,
@@ -124,7 +127,7 @@ impl BlockedClients {
             after: now,
         };
         let latest = self.latest.entry(client).or_insert(new);
-        if latest.from == new.from {
+        if latest.from == new.from || is_write_back {
             latest.until = new.until;
             latest.after = now;
             latest.has_write |= new.has_write;
@@ -182,6 +185,16 @@ impl BlockedClients {
         let usual_waits = pace.usual_waits();
         let held_up = ended.scopes_held_up_by_faults(&usual_waits);
 
+        let unsent_requests = |count, value| {
+            let missing =
+                MissingObservations::new(ObservationKind::UnsentRequest, count, CAUSE, REMEDY);
+            let reason = if self.has_retries {
+                ReasonKind::FailedOperations
+            } else {
+                ReasonKind::NoOpportunity
+            };
+            missing.with_value(value).because(reason)
+        };
         let mut all = Vec::new();
         let mut counted = BTreeMap::<&Scope, u64>::new();
         for (group, time) in &ended.groups {
@@ -210,9 +223,7 @@ impl BlockedClients {
             } else {
                 MissingValue::AtMost(time.longest_wait)
             };
-            let missing =
-                MissingObservations::new(ObservationKind::UnsentRequest, unsent, CAUSE, REMEDY);
-            all.push(group.scope.limit(missing.with_value(value), parts, run));
+            all.push((group.scope).limit(unsent_requests(unsent, value), parts, run));
             *counted.entry(&group.scope).or_default() += unsent;
         }
 
@@ -232,10 +243,8 @@ impl BlockedClients {
             let lacking = (expected(activity) - begun(activity)).round() as u64;
             let unsent = lacking.saturating_sub(counted.get(scope).copied().unwrap_or(0));
             if has_stalled && unsent > 0 {
-                let missing =
-                    MissingObservations::new(ObservationKind::UnsentRequest, unsent, CAUSE, REMEDY);
                 let value = MissingValue::AtMost(activity.longest_wait);
-                all.push(scope.limit(missing.with_value(value), parts, run));
+                all.push(scope.limit(unsent_requests(unsent, value), parts, run));
             }
         }
         all

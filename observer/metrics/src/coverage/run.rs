@@ -195,10 +195,13 @@ impl RunCoverage {
             self.invalid_requests +=
                 u64::from(request.status_code() == OperationStatus::InvalidArgument);
             self.timeouts.add(request, parts);
-            let group = self.groups.index_of(request.id.issuer()).unwrap_or(0);
-            if let Some(Some(blocked_clients)) = self.blocked_clients.get_mut(group) {
-                blocked_clients.add(request, parts);
-            }
+        }
+        let write_back = (operation.purpose == Purpose::Reconcile).then_some(operation);
+        let group = self.groups.index_of(operation.id.issuer()).unwrap_or(0);
+        if let Some(Some(blocked_clients)) = self.blocked_clients.get_mut(group)
+            && let Some(request) = seen.request().map(|(request, _)| request).or(write_back)
+        {
+            blocked_clients.add(request, parts);
         }
         if let Some(whole) = seen.whole {
             let scope = Scope::of_request(&whole.summary, parts);

@@ -373,8 +373,11 @@ impl<'a> MissingEvidence<'a> {
             return;
         }
         if !self.is_of_distribution() {
-            self.missing
-                .retain(|missing| longest_ms(missing).is_none_or(|ms| ms >= SHORTEST_TIMEOUT_MS));
+            // A short stall is assumed to fail no request, unless attempts did fail.
+            self.missing.retain(|missing| {
+                missing.reason.reason == ReasonKind::FailedOperations
+                    || longest_ms(missing).is_none_or(|ms| ms >= SHORTEST_TIMEOUT_MS)
+            });
         }
 
         // They would have been a mix of reads, writes and so on, like the requests that were sent.
