@@ -195,32 +195,25 @@ fn setting_notes(plan: &Plan) -> Vec<String> {
         service_note,
         false_suspicion_warning(plan),
         phi_warning(plan),
+        closed_loop_note(plan),
     ]
     .into_iter()
     .flatten()
-    .chain(closed_loop_notes(plan))
     .collect()
 }
 
-/// For a closed loop, a note that its figures hide waiting time (coordinated omission). Also notes a setting that has no effect:
-/// `client.rate` in a closed loop, or `client.think` in an open one.
-fn closed_loop_notes(plan: &Plan) -> Vec<String> {
-    if !plan.client.is_closed_loop() {
-        let unused =
-            "In an open loop, client.think is not used; it needs client.arrivals = \"closed\".";
-        return Vec::from_iter(
-            (plan.client.by_group().iter())
-                .any(|options| options.think.is_some())
-                .then(|| unused.to_owned()),
-        );
+/// For a closed loop, a note that its figures hide waiting time (coordinated omission). For an open one, a note if it sets `client.think`.
+fn closed_loop_note(plan: &Plan) -> Option<String> {
+    if plan.client.is_closed_loop() {
+        let hidden_waiting = "A closed loop hides waiting time: while the store is slow, its clients send less, so few operations show the \
+            delay (coordinated omission). Users who arrive at their own pace would see longer latencies.";
+        return Some(hidden_waiting.to_owned());
     }
-    let hidden_waiting = "A closed loop hides waiting time: while the store is slow, its clients send less, so few operations show the \
-        delay (coordinated omission). Users who arrive at their own pace would see longer latencies.";
-    let mut notes = vec![hidden_waiting.to_owned()];
-    if plan.client.rate > 0.0 {
-        notes.push("In a closed loop, client.rate is not used; client.count and client.think set the load.".to_owned());
-    }
-    notes
+    let unused =
+        "In an open loop, client.think is not used; it needs client.arrivals = \"closed\".";
+    (plan.client.by_group().iter())
+        .any(|options| options.think.is_some())
+        .then(|| unused.to_owned())
 }
 
 /// Suggests `sim.bulk_load` if the plan has enough initial keys for that option to save seconds.

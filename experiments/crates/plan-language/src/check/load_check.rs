@@ -102,7 +102,7 @@ fn check_several_keys(plan: &Plan, workload: &dyn Workload) -> Option<PlanError>
 
 /// Refuses options that contradict a closed loop.
 ///
-/// A `rate` is not refused, because a plan often inherits one. A note in the report says that it was not used.
+/// A `rate` is not refused, because a plan often inherits one. The description of the load says that it is not used.
 fn check_closed_loop(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
     let client = &plan.client;
     if !client.is_closed_loop() {
