@@ -199,3 +199,19 @@ fn an_inherited_question_goes_with_the_faults_that_it_is_about() {
         );
     }
 }
+
+/// If this fails, the calm seems to fail requests, because its row includes a span that the plan has named.
+#[test]
+fn a_named_span_says_that_the_phases_count_it_too() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        fault = []
+        phase = [{ name = 'spike', at = '2s', for = '1s' }]",
+    );
+    let said = spaced(&bench.says("run plan.toml", 0));
+    assert!(said.contains("quiet 1 s 3 s"), "{said}");
+    assert!(
+        said.contains("spike (also counted above) 2 s 3 s"),
+        "{said}"
+    );
+}

@@ -97,6 +97,10 @@ fn phase_cells(
     // Between its first start and its last end, an interrupted phase gives way to others.
     let label = match figures.interrupted_phases.get(&phase.name) {
         Some(length_s) => format!("{} ({} in all)", phase.label(), seconds(*length_s)),
+        // A span that the plan has named overlaps the phases, whose rows include its operations.
+        None if figures.windows.contains(phase) => {
+            format!("{} (also counted above)", phase.label())
+        }
         None => phase.label(),
     };
     let signed = |metric, value| with_sign(in_phase(doubts, metric, &phase.name), value);
