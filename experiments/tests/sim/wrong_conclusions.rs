@@ -215,3 +215,25 @@ fn a_named_span_says_that_the_phases_count_it_too() {
         "{said}"
     );
 }
+
+/// If this fails, a node seems to be back and unrepaired, or a log seems to wait for its commits.
+#[test]
+fn the_set_up_names_a_long_start_and_writes_without_a_commit() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        repair = []
+        cluster.nodes = 3
+        storage.kind = 'lsm'
+        replication = { kind = 'raft', n = 3, wait = false }
+        client.rate = 20
+        sim.start_time = '17s'
+        fault = [{ at = '2s', crash = 'n2', restart_after = '500ms' }]",
+    );
+    let said = spaced(&bench.says("run plan.toml", 0));
+    for words in [
+        "down until 2.5 s, or 19.5 s if simulated",
+        "writes do not wait for their commit",
+    ] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+}

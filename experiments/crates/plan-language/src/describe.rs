@@ -152,10 +152,16 @@ fn describe_machine_fault(
     }
 
     let length = fault.length.map_or(Duration::MAX, |length| length.0);
-    let until = time(fault.at.0.saturating_add(length).min(healed));
+    let end = fault.at.0.saturating_add(length).min(healed);
+    let until = time(end);
     let kind = fault.kind.fault_type();
     if kind.ends_process() {
-        format!("at {from}: {what} (down until {until})")
+        // A simulated node stays down while it starts, which can outlast the run.
+        let start_time = plan.sim.start_time.filter(|span| !span.0.is_zero());
+        let starting = start_time.map_or_else(String::new, |span| {
+            format!(", or {} if simulated", time(end.saturating_add(span.0)))
+        });
+        format!("at {from}: {what} (down until {until}{starting})")
     } else if kind.disk() == DiskEffect::CorruptsData {
         format!("at {from}: {what}")
     } else {

@@ -176,7 +176,9 @@ fn replication(plan: &Plan) -> Vec<String> {
         _ => format!("“{kind}” replication"),
     };
     if let Some(log) = plan.log() {
-        return vec![strategy, format!("N = {}", log.n)];
+        let mut phrases = vec![strategy, format!("N = {}", log.n)];
+        phrases.extend((!log.wait).then(|| "writes do not wait for their commit".to_owned()));
+        return phrases;
     }
     let Some(options) = plan.replication.quorums() else {
         return vec![strategy];
