@@ -237,3 +237,19 @@ fn the_set_up_names_a_long_start_and_writes_without_a_commit() {
         assert!(said.contains(words), "{words}: {said}");
     }
 }
+
+/// If this fails, a short run seems to have far more false alarms than it had.
+#[test]
+fn false_alarms_are_counted() {
+    let bench = Workbench::with_plan(
+        "duration = '5s'
+        cluster.nodes = 3
+        client.rate = 20
+        membership = { kind = 'heartbeat', period = '100ms', detector.dead_after = '500ms' }
+        fault = [{ at = '2s', for = '2s', partition.isolate = 'n1' }]",
+    );
+    // n1 gives up on two nodes, and they on it, within 4 s of load.
+    let said = spaced(&bench.says("run plan.toml", 0));
+    let row = "false alarms 4 in which a node took a running node for down: 60 a minute";
+    assert!(said.contains(row), "{said}");
+}

@@ -177,8 +177,12 @@ pub(super) fn crash_detection(figures: &Figures) -> Option<MainFigure> {
 pub(super) fn false_alarms(figures: &Figures) -> Option<MainFigure> {
     let detection = figures.detection.known()?;
     let per_minute = detection.false_positives_per_minute?;
-    let detail = "times a minute, a node believed that a running node was down";
-    (per_minute > 0.0).then(|| MainFigure::new(Topic::FalseAlarms, number(per_minute), detail))
+    let detail = format!(
+        "in which a node took a running node for down: {} a minute",
+        number(per_minute)
+    );
+    let alarms = detection.false_positives;
+    (alarms > 0).then(|| MainFigure::new(Topic::FalseAlarms, count(alarms), detail))
 }
 
 /// The row of a figure that could not be measured.
