@@ -253,3 +253,20 @@ fn false_alarms_are_counted() {
     let row = "false alarms 4 in which a node took a running node for down: 60 a minute";
     assert!(said.contains(row), "{said}");
 }
+
+/// If this fails, a failure is called unexplained, although the history shows why replicas refused the request.
+#[test]
+fn a_replica_s_refusal_explains_a_failure() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        client.rate = 200
+        workload.keys = 500
+        replication = { r = 2, w = 2 }
+        handover.rate = 10000
+        fault = [{ at = '2s', leave = 'n5' }]",
+    );
+    let said = spaced(&bench.says("run plan.toml", 0));
+    let cause = "1 failed, probably because the protocol refused: “n4 uses membership view 3";
+    assert!(said.contains(cause), "{said}");
+    assert_eq!(bench.figure("whole", "failures_unexplained"), 0.0);
+}

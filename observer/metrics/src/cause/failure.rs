@@ -86,7 +86,7 @@ pub struct FailureReason {
     /// True if a write lacked its quorum only because the replica that was to relay it to a site was out of reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_at_relay: bool,
-    /// The reason that a user's own protocol gave for its refusal.
+    /// The reason that a node, or a user's own protocol, gave for its refusal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
 }

@@ -29,7 +29,7 @@ pub struct FailureEvidence {
     cluster: Evidence,
     messages: InFlightMessages,
     attempts: ExpiringMap<OperationId, Attempt>,
-    /// The latest reason with which a user's own protocol has refused each operation.
+    /// The latest reason with which a node has refused each operation.
     refusals: ExpiringMap<OperationId, String>,
     strays: StrayMessages,
     /// True if the history says when nodes handle each other's messages.
@@ -131,7 +131,7 @@ impl FailureEvidence {
                 operation,
                 reason,
                 ..
-            } if self.cluster.layout.is_protocol => {
+            } if !operation.is_none() => {
                 // The reason is shown within one line.
                 let reason = reason.replace(char::is_control, " ");
                 (self.refusals).insert(*at, self.cluster.memory, *operation, reason);

@@ -35,8 +35,19 @@ impl FailureEvidence {
             None => self
                 .slow_node(operation, attempt, &scope, period, reason.cause)
                 .or_else(|| self.not_serving(operation))
+                .or_else(|| self.last_refusal(operation, reason.cause))
                 .unwrap_or(reason),
         }
+    }
+
+    /// Blames a node's refusal, such as that of an outdated membership view, if nothing else explains the failure. The refusal may be of
+    /// an earlier attempt, so it is only a likely cause.
+    fn last_refusal(&self, operation: &Operation, cause: FailureCause) -> Option<FailureReason> {
+        let refusal = self.refusals.get(&operation.id)?;
+        (cause == FailureCause::Unexplained).then(|| FailureReason {
+            refusal: Some(refusal.clone()),
+            ..likely(FailureCause::Refused, None)
+        })
     }
 
     /// Blames a slow node, if the operation timed out while it waited for that node, or if that node refused it for lack of capacity.
