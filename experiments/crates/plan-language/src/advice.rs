@@ -206,7 +206,7 @@ fn setting_notes(plan: &Plan) -> Vec<String> {
 fn closed_loop_note(plan: &Plan) -> Option<String> {
     if plan.client.is_closed_loop() {
         let hidden_waiting = "A closed loop hides waiting time: while the store is slow, its clients send less, so few operations show the \
-            delay (coordinated omission). Users who arrive at their own pace would see longer latencies.";
+            delay (coordinated omission). Users who arrive at their own pace may see longer latencies.";
         return Some(hidden_waiting.to_owned());
     }
     let unused =

@@ -176,7 +176,7 @@ fn a_loss_that_the_figure_does_not_count_is_no_pass() {
     ];
     for (sets, expected) in [
         (&["cluster.nodes=2", "fault=[]"][..], "still lack"),
-        (&few_keys, "hides a loss"),
+        (&few_keys, "later write"),
     ] {
         let (code, said, _) = journal(sets);
         // On a slow machine, a key may stay lost, or there may be too few writes.

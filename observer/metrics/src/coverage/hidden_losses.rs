@@ -233,7 +233,7 @@ fn describe(example: &DoubtfulWrite, count: u64) -> MissingObservations {
         (cause, MissingValue::Lost)
     } else {
         let cause = format!(
-            "{when}, writes such as {id} of {key} may have been gone, and a later write hides a loss"
+            "{when}, writes such as {id} of {key} may have been lost before later writes replaced them"
         );
         (cause, MissingValue::Unknown)
     };

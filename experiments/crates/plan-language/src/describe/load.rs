@@ -33,11 +33,9 @@ pub fn load(plan: &Plan) -> Vec<String> {
             Some(think) => format!("think time {think}"),
             None => "no think time".to_owned(),
         };
-        let mut closed_loop = format!("{clients} in a closed loop");
-        if plan.client.rate > 0.0 {
-            closed_loop += " (client.rate is not used)";
-        }
-        return vec![closed_loop, think_time, span];
+        let mut parts = vec![format!("{clients} in a closed loop"), think_time, span];
+        parts.extend((plan.client.rate > 0.0).then(|| "client.rate is not used".to_owned()));
+        return parts;
     }
     if plan.workload.kind == "script" {
         return vec![
