@@ -11,8 +11,8 @@ use crate::summary_row::Rows;
 use crate::value::MaybeMeasured;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
-use tidemark_core::event::{DetailLevel, Event, OperationKind, Outcome};
-use tidemark_core::id::NodeId;
+use tidemark_core::event::{DetailLevel, Event, OperationKind, Outcome, StoreEvent};
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::packed::PackedDuration;
@@ -66,6 +66,9 @@ impl Metric for Lag {
                     return;
                 }
                 for operation in &stored.versions {
+                    if self.has_held_newer(seen, stored, *operation) {
+                        continue;
+                    }
                     let write = self.writes.touch(stored.at, seen.memory, *operation);
                     if !write.holders.contains(&stored.node) {
                         if let Some(complete) = write.complete {
@@ -110,6 +113,28 @@ impl Lag {
             })
         });
         run.if_recorded(DetailLevel::Arrivals, || lags.collect())
+    }
+
+    /// True if `write` is new to the node, which has already held a write that replaces it. Only a replica that keeps whatever arrives last
+    /// stores such a write.
+    fn has_held_newer(
+        &self,
+        seen: &ObservedEvent<'_>,
+        stored: &StoreEvent,
+        write: OperationId,
+    ) -> bool {
+        let has_held = |version| {
+            let progress = self.writes.get(version);
+            progress.is_some_and(|progress| progress.holders.contains(&stored.node))
+        };
+        let before = seen.holdings.before().iter().copied();
+        let mut known = before.chain(seen.holdings.versions_elsewhere(stored.node));
+        !has_held(write)
+            && known.any(|version| {
+                !stored.versions.contains(&version)
+                    && has_held(version)
+                    && seen.judge.brings(version, write)
+            })
     }
 }
 
