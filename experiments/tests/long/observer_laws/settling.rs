@@ -73,7 +73,8 @@ pub(super) fn check(drawn: &DrawnPlan, long: &SimulatedRun) -> Findings {
 
 /// True if the shorter run has lost writes, and a replica later stores something that the manual lets change their number:
 ///
-/// - An operation's own message, whose client is no longer waiting. It may bring back a lost write, or replace it.
+/// - An operation's own message, such as a read's repair, after its client has stopped waiting. It may bring back a lost write, or
+///   replace it.
 /// - A hint that was already on its way. Its sender may have been wiped since.
 /// - A hint that the write's coordinator keeps only after the end, when it has waited long enough for a replica.
 /// - A repair after bits have flipped. It may come from a log, or from a copy that was damaged while it was on its way.
@@ -122,7 +123,7 @@ fn has_late_store(short: &SimulatedRun, long: &SimulatedRun) -> bool {
             matches!(stored.method, Method::Put | Method::Store | Method::Append)
                 || was_sent_before_wipe(stored)
                 || is_tombstone(stored)
-                || has_damage && stored.method == Method::Repair
+                || stored.method == Method::Repair && (has_damage || !stored.operation.is_none())
         }
         Event::Upkeep(upkeep) => Some(upkeep.at) > end && upkeep.kind == MaintenanceKind::HintKept,
         _ => false,
