@@ -111,10 +111,10 @@ fn leaders(run: &SimulatedRun) -> Vec<NodeId> {
 /// False if most failures come from a queue that only the open loop builds up: they are refusals for overload, or follow a stall.
 fn fails_by_stalls(run: &SimulatedRun) -> bool {
     let failed = || run.operations().filter(|operation| !operation.is_served());
+    let stalls = Vec::from_iter(run.fault_spans());
     let is_stalled = |operation: &&Operation| {
         operation.status_code() != OperationStatus::ResourceExhausted
-            && (run.fault_spans())
-                .any(|stall| (stall.from..stall.until).contains(&operation.returned))
+            && (stalls.iter()).any(|stall| (stall.from..stall.until).contains(&operation.returned))
     };
     2 * failed().filter(is_stalled).count() > failed().count()
 }
@@ -147,13 +147,16 @@ fn is_clear_miss(
             .any(|stall| stall.from <= operation.returned && operation.intended <= stall.until)
     };
     let stalled = own.iter().filter(|operation| meets_stall(operation));
-    let stalled_ms = stalled.map(|operation| wait_ms(operation));
+    let mut stalled_ms = Vec::from_iter(stalled.map(|operation| wait_ms(operation)));
+    // Chance alone can spare a few requests of the other run.
+    stalled_ms.sort_by(|one, other| other.total_cmp(one));
+    let stalled_ms = stalled_ms.into_iter().skip(FEW_REQUESTS);
     let Some(percentile) = figure.percentile() else {
         let total_ms: f64 = own.iter().map(|operation| wait_ms(operation)).sum();
         return stalled_ms.map(|ms| ms.min(stall_ms)).sum::<f64>() > MARGIN * total_ms / 2.0;
     };
     let slow = stalled_ms.filter(|ms| *ms > limit_ms).count();
-    slow as f64 > MARGIN * (1.0 - percentile) * own.len() as f64 + 3.0
+    slow as f64 > MARGIN * (1.0 - percentile) * own.len() as f64
 }
 
 fn wait_ms(operation: &Operation) -> f64 {
@@ -255,4 +258,5 @@ fn reporter(event: &Event) -> Option<NodeId> {
 const UNREPORTED: Duration = Duration::from_millis(100);
 /// A miss is clear if the stalls cause this many times what it takes.
 const MARGIN: f64 = 1.25;
+const FEW_REQUESTS: usize = 3;
 const P90: Statistic = STATISTICS[2];
