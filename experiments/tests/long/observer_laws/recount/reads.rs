@@ -64,7 +64,8 @@ impl<'a> Writes<'a> {
             let complete = writes.filter(|write| write.key == read.key && precedes(write, read));
             let newest = complete.clone().map(|write| write.returned_ns).max()?;
             let returned = Vec::from_iter(read.versions.split_whitespace());
-            let missed = complete.filter(|write| self.is_missing(write, &returned));
+            let is_missing = self.is_missing_from(&returned);
+            let missed = complete.filter(|write| is_missing(write));
             Some(JudgedRead {
                 due_ns: read.intended_ns,
                 invoked_ns: read.invoked_ns,
@@ -74,19 +75,14 @@ impl<'a> Writes<'a> {
         }))
     }
 
-    /// True if `versions` have neither this write nor one that has replaced it.
-    pub(super) fn is_missing(&self, write: &OperationRow, versions: &[&str]) -> bool {
-        if self.view == ConflictModel::OneValue {
-            let is_older = |version| {
-                self.proofs
-                    .get(version)
-                    .is_some_and(|proof| precedes(proof, write))
-            };
-            return versions.iter().copied().all(is_older);
-        }
-
+    /// Returns a test that is true for a write if `versions` have neither it nor one that has replaced it.
+    pub(super) fn is_missing_from<'v>(
+        &'v self,
+        versions: &'v [&'v str],
+    ) -> impl Fn(&OperationRow) -> bool {
         // A write has replaced the versions in the reply from which its context came, and all that those have replaced.
-        let mut open = versions.to_vec();
+        let has_siblings = self.view != ConflictModel::OneValue;
+        let mut open = Vec::from_iter(versions.iter().copied().filter(|_| has_siblings));
         let mut covered = BTreeSet::new();
         while let Some(version) = open.pop() {
             if covered.insert(version)
@@ -96,7 +92,17 @@ impl<'a> Writes<'a> {
                 open.extend((source.kind == "put").then_some(&*source.operation));
             }
         }
-        !covered.contains(&*write.operation)
+        move |write| {
+            if has_siblings {
+                return !covered.contains(&*write.operation);
+            }
+            let is_older = |version| {
+                self.proofs
+                    .get(version)
+                    .is_some_and(|proof| precedes(proof, write))
+            };
+            versions.iter().copied().all(is_older)
+        }
     }
 }
 

@@ -91,7 +91,7 @@ impl Replicas {
                 .values()
                 .filter(|copy| copy.key == write.key && self.may_be_read(copy));
             let versions = Vec::from_iter(copies.flat_map(|copy| copy.versions.split_whitespace()));
-            let is_lost = usize::from(writes.is_missing(write, &versions));
+            let is_lost = usize::from(writes.is_missing_from(&versions)(write));
             lost += is_lost;
             if write.purpose != "preload" && write.intended_ns >= load_start_ns {
                 of_load += 1;
