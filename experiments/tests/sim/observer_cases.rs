@@ -123,6 +123,23 @@ fn retries_show_that_a_short_stall_can_fail_requests() {
     bench.says("run plan.toml --goal latency_get_ok_max_ms<=200ms", 0);
 }
 
+/// If this fails, a copy that a new member takes over counts as a further replica, or a lag is judged before the copies have moved.
+#[test]
+fn a_join_adds_no_replica_to_the_lag() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        cluster = { nodes = 3, spares = 1 }
+        client.rate = 100
+        fault = [{ at = '2s', join = 'n4' }]",
+    );
+    let line = "run plan.toml --goal replication_lag_3_max_ms<=5s";
+    bench.says(line, 0);
+    let rows = bench.table("summary.csv");
+    let has = |name: &str| rows.iter().any(|row| row["metric"] == name);
+    assert!(has("replication_lag_3_max_ms") && !has("replication_lag_4_max_ms"));
+    bench.says(&format!("{line} --set handover.rate=1"), 10);
+}
+
 /// If this fails, `why` calls a live replica down, although only the node that should have relayed the write to it was.
 #[test]
 fn why_names_a_dead_relay() {

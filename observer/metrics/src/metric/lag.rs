@@ -62,15 +62,18 @@ impl Metric for Lag {
             Event::Placed { .. } => self.knows_placement = true,
             Event::Stored(stored) => {
                 let placed = seen.holdings.placed();
-                if !placed.is_some_and(|key| key.replicas.contains(&stored.node)) {
+                let Some(key) = placed.filter(|key| key.replicas.contains(&stored.node)) else {
                     return;
-                }
+                };
                 for operation in &stored.versions {
                     if self.has_held_newer(seen, stored, *operation) {
                         continue;
                     }
                     let write = self.writes.touch(stored.at, seen.memory, *operation);
-                    if !write.holders.contains(&stored.node) {
+                    // A change of the members moves a write to further nodes, but the key gets no more replicas.
+                    if !write.holders.contains(&stored.node)
+                        && write.holders.len() < key.replicas.len()
+                    {
                         if let Some(complete) = write.complete {
                             let lags = grown(&mut self.lags, write.holders.len());
                             lags.add_time(stored.at.saturating_sub(complete.time()));

@@ -57,7 +57,7 @@ fn unconverged_writes(figures: &Figures, all: &mut Vec<Missing>) {
         }
     }
     // If all replicas are equal, a write that some of them never got was overtaken by a newer one, unless it still waits in a hint
-    // or on a node that is no replica.
+    // or on a node that is no replica, or a change of the members has yet to move it.
     let repairs = figures.repairs.known();
     let mut missing = figures
         .coverage
@@ -66,6 +66,7 @@ fn unconverged_writes(figures: &Figures, all: &mut Vec<Missing>) {
     let is_stranded = missing.any(|missing| missing.kind == Kind::WriteSurvival);
     if diverged.is_some()
         || is_stranded
+        || (figures.member_changes.iter()).any(|change| !change.is_complete)
         || repairs.is_some_and(|repairs| repairs.hints.outstanding > 0)
     {
         for lag in figures.replication_lag.known().into_iter().flatten() {
