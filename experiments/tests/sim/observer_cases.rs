@@ -123,21 +123,27 @@ fn retries_show_that_a_short_stall_can_fail_requests() {
     bench.says("run plan.toml --goal latency_get_ok_max_ms<=200ms", 0);
 }
 
-/// If this fails, a copy that a new member takes over counts as a further replica, or a lag is judged before the copies have moved.
+/// If this fails, a node that keeps its old keys after a join still counts as their replica, or a moved copy counts as a further one.
 #[test]
-fn a_join_adds_no_replica_to_the_lag() {
+fn the_replicas_of_a_key_change_when_a_join_ends() {
     let bench = Workbench::with_plan(
-        "duration = '3s'
+        "duration = '4s'
+        settle = '1s'
         cluster = { nodes = 3, spares = 1 }
-        client.rate = 100
+        client = { rate = 100, update = 'blind' }
+        workload.keys = 5
+        handover.keep = '10s'
         fault = [{ at = '2s', join = 'n4' }]",
     );
-    let line = "run plan.toml --goal replication_lag_3_max_ms<=5s";
-    bench.says(line, 0);
+    bench.says("run plan.toml --goal keys_diverged_at_end<=0", 0);
     let rows = bench.table("summary.csv");
-    let has = |name: &str| rows.iter().any(|row| row["metric"] == name);
-    assert!(has("replication_lag_3_max_ms") && !has("replication_lag_4_max_ms"));
-    bench.says(&format!("{line} --set handover.rate=1"), 10);
+    let writes_with = |replica: u8| {
+        let name = format!("replication_lag_{replica}_max_ms");
+        let row = rows.iter().find(|row| row["metric"] == name);
+        row.map_or(0.0, |row| number(row, "count"))
+    };
+    assert!(writes_with(3) > 0.9 * writes_with(1));
+    assert_eq!(writes_with(4), 0.0);
 }
 
 /// If this fails, `why` calls a live replica down, although only the node that should have relayed the write to it was.

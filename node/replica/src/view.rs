@@ -14,6 +14,8 @@ use tidemark_core::topology::Locations;
 /// One node's view of the cluster.
 pub struct ClusterView {
     members_config: MembershipConfig,
+    /// True from the end of a membership change until this node's cleanup has recorded the new placement of its keys.
+    pub(crate) has_new_placement: bool,
     /// Every node that this one knows of, member or not: those in the plan, and those that it has learned of while running.
     known: Vec<NodeId>,
     /// The members. During a membership change, this includes both the old and the new ones.
@@ -80,6 +82,7 @@ impl ClusterView {
             nodes: Vec::new(),
             coming: Vec::new(),
             members_config: MembershipConfig::of(members_config.roster.clone()),
+            has_new_placement: false,
             known,
             gateways,
             build_partitioner: build,

@@ -275,6 +275,7 @@ impl Handover {
             let is_finished = cleanup.timeout(context, &self.options, &self.former_keys);
             if is_finished {
                 self.cleanup = None;
+                context.view.has_new_placement = false;
             }
         }
     }
@@ -301,6 +302,8 @@ impl Handover {
         let has_membership_changed = context.view.members_config().number > 0;
         if has_membership_changed {
             self.start_step(context);
+            // The members may have changed again while the node was down.
+            context.view.has_new_placement = false;
         }
         // Peers may have missed this node's configuration, or may have a newer one that its storage lost.
         self.coordinator.reset_and_announce(context);
@@ -373,7 +376,8 @@ impl Handover {
             Some(ChangePhase::Closing) if moves_twice => Some(KeyTransfer::new(context)),
             Some(_) | None => None,
         };
-        if config.under_way.is_none() {
+        let is_over = config.under_way.is_none();
+        if is_over {
             // The old keys stay for a while, because late reads may still ask for them.
             let due = context.now.elapsed + self.options.keep.0;
             self.cleanup = Some(KeyCleanup::new(due));
@@ -390,6 +394,7 @@ impl Handover {
             };
             self.transfer = Some(KeyTransfer::of_strays(context, offers_at));
         }
+        context.view.has_new_placement = is_over;
     }
 
     /// Advances the change to its next step, if this node leads it and all awaited nodes have confirmed the current step.

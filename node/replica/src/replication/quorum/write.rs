@@ -431,12 +431,15 @@ impl Coordinator {
 /// Records in the history which nodes should hold the written key, unless the history has that already.
 ///
 /// The clients of a run report the placement of their own keys, but only for the initial membership. That leaves the keys of other
-/// clients, and keys that are first written after a membership change.
+/// clients, and keys that are written after a membership change: for the first time, or before the cleanup has recorded their placement.
 fn record_placement_if_unknown(context: &mut Context<'_>, request: &RequestState) {
     let is_from_client_of_run = request.operation.issuer().role() == Role::Client;
     let members_have_changed = context.view.members_config().number > 0;
     let is_new_key = || context.local_store.storage.load(&request.key) == Ok(Versions::new());
-    if !is_from_client_of_run || (members_have_changed && is_new_key()) {
+    if !is_from_client_of_run
+        || context.view.has_new_placement
+        || (members_have_changed && is_new_key())
+    {
         context.record_placement(&request.key, &request.replicas);
     }
 }
