@@ -55,12 +55,19 @@ pub(super) fn check(drawn: &DrawnPlan, run: &SimulatedRun) -> Findings {
     // An operation that is due after the load, such as the read of a late probe, belongs to the phase of its last moment.
     let in_load = |at: u64| at.min(history.load.end - 1);
     compare("faults", &|at| !history.in_force(in_load(at)).is_empty());
-    for phase in &run.figures.phases {
-        // A phase is all the time between its ends in which the same faults are in force as at its start.
+    // A phase is the time between its ends in which the same faults are in force as at its start. The calm after one repeating fault can
+    // lie within the calm between others, so the phase that begins last has the time.
+    let phases = Vec::from_iter(run.figures.phases.iter().map(|phase| {
         let span = nanoseconds(phase);
-        let faults = history.in_force(span.start);
+        (history.in_force(span.start), span)
+    }));
+    let phase_at = |at: u64| {
+        let in_force = history.in_force(at);
+        (phases.iter()).rposition(|(faults, span)| span.contains(&at) && *faults == in_force)
+    };
+    for (index, phase) in run.figures.phases.iter().enumerate() {
         compare(&phase.name, &|at| {
-            span.contains(&in_load(at)) && history.in_force(in_load(at)) == faults
+            phases[index].1.contains(&in_load(at)) && phase_at(in_load(at)) == Some(index)
         });
     }
     for window in &run.figures.windows {
