@@ -225,8 +225,14 @@ fn a_phase_within_a_fault_says_so() {
         phase = [{ name = 'before', at = '1s', for = '1s' }, { name = 'inside', at = '2500ms', for = '1s' }]",
     );
     let said = spaced(&bench.says("run plan.toml", 0));
-    assert!(said.contains("before 1 s 2 s no "), "{said}");
-    assert!(said.contains("inside 2.5 s 3.5 s yes "), "{said}");
+    assert!(
+        said.contains("before (also counted above) 1 s 2 s no "),
+        "{said}"
+    );
+    assert!(
+        said.contains("inside (also counted above) 2.5 s 3.5 s yes "),
+        "{said}"
+    );
 }
 
 /// If this fails, a goal is met under a slowdown or a network rule that changed no message.
