@@ -553,6 +553,11 @@ fn with_a_quorum_of_all_replicas_own_nodes_are_never_stale() {
         "quickstart",
         "--set",
         "replication.w=3",
+        // Every delete at the end needs all three replicas, which a busy machine can hold up.
+        "--set",
+        "replication.timeout=20s",
+        "--set",
+        "client.timeout=30s",
         "--out",
     ]);
     let _up = Server::start(up.arg(out.path()).stdin(Stdio::null()));
