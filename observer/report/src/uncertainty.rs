@@ -101,7 +101,7 @@ pub(crate) fn indecision(measured: &Estimate) -> String {
             "{start}, but the true value may be on either side of the goal ({INTERVAL}: {range})"
         ),
         Some(_) | None => format!(
-            "{start}, but {} cannot show on which side of the goal the true value is",
+            "{start}, but {} cannot decide the goal",
             counted(measured.count, "observations")
         ),
     }
@@ -186,7 +186,7 @@ mod tests {
         );
         assert_eq!(
             indecision(&estimate("latency_get_ok_p99_ms", open)).replace(SPACE, " "),
-            "the measured value is 9.32 ms, but 328 observations cannot show on which side of the goal the true value is"
+            "the measured value is 9.32 ms, but 328 observations cannot decide the goal"
         );
     }
 

@@ -39,7 +39,7 @@ pub(crate) fn of_marks(figures: &SweepFigures, table: &EffectTable<'_>) -> Vec<S
             sentences.push(DOUBTFUL.to_owned());
         }
         if has(&[Change::TooFewValues, Change::TooFewRuns]) {
-            sentences.push("? means too few values to tell a difference; add seeds.".to_owned());
+            sentences.push("? means too few values to compare; add seeds.".to_owned());
         }
         if table.entries().any(Entry::is_vague) {
             sentences.push("Brackets hold a 95% interval that is very wide.".to_owned());
