@@ -70,8 +70,6 @@ pub struct FigureDefinition<'a> {
     pub(crate) has_sites: bool,
     /// For how long a run's timeline has the figure; `None` if it is not measured over time.
     pub(crate) timeline: Option<TimelineExtent>,
-    /// True if the summary of a sweep adds the figure by itself, when the sweep's settings change it much.
-    pub(crate) is_main: bool,
     /// What the placeholder `N` stands for in a name like `side_N_available`. `None` if the name has no placeholder.
     pub(crate) numbering: Option<Numbering>,
     /// The number that replaces the placeholder `N`, such as 3 in `side_3_available`.
@@ -129,7 +127,6 @@ impl<'a> FigureDefinition<'a> {
             has_phases: false,
             has_sites: false,
             timeline: None,
-            is_main: false,
             numbering: None,
             number: None,
             site: None,
@@ -256,11 +253,6 @@ impl<'a> FigureDefinition<'a> {
     /// True if the figure is also computed for the clients of each site.
     pub fn has_sites(&self) -> bool {
         self.has_sites && self.site.is_none()
-    }
-
-    /// True if the summary of a sweep adds the figure by itself, when the sweep's settings change it much.
-    pub fn is_main(&self) -> bool {
-        self.is_main
     }
 
     /// True if the figure covers only the requests to one side of a partition.
@@ -390,6 +382,14 @@ impl FigureDefinition<'_> {
             flawless_value: flaw.flawless_value,
             absence: flaw.absence,
         })
+    }
+
+    /// A number that is the higher, the worse `value` is. If the figure is neither good nor bad, a high value counts as bad.
+    pub fn badness(&self, value: f64) -> f64 {
+        match self.is_better_when_higher() {
+            Some(true) => -value,
+            Some(false) | None => value,
+        }
     }
 
     /// `Some(true)` if users want the figure high, like availability, and `Some(false)` if they want it low. `None` if that depends.

@@ -62,6 +62,17 @@ pub struct OracleResult {
     pub verdict: Verdict,
 }
 
+impl OracleResult {
+    /// How far the measured value is beyond its bounds. Negative if it is within them.
+    #[must_use]
+    pub fn excess(&self) -> f64 {
+        let value = self.measured.value;
+        let above = (value.zip(self.oracle.at_most)).map(|(value, max)| value - max);
+        let below = (value.zip(self.oracle.at_least)).map(|(value, min)| min - value);
+        above.into_iter().chain(below).fold(f64::MIN, f64::max)
+    }
+}
+
 impl Oracle {
     /// Checks a measured figure and its confidence interval against this prediction or goal.
     #[must_use]

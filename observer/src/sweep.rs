@@ -15,7 +15,6 @@ mod contrast;
 mod course;
 mod cumulative;
 pub mod doubt;
-pub mod effects;
 mod finding;
 pub mod goal;
 mod leading;
@@ -29,7 +28,6 @@ mod pool;
 pub mod precision;
 mod price;
 mod relabel;
-mod remarks;
 pub mod rows;
 mod sample;
 pub mod shown;
@@ -37,6 +35,7 @@ mod steps;
 pub mod words;
 mod zeros;
 
+pub use leading::CLOSED_LOOP_REPORT;
 pub use oracles::check_in_plan_time;
 pub use over_seeds::estimate;
 pub use parity::parity;
@@ -44,7 +43,6 @@ pub use price::FreshnessCost;
 pub use sample::RunSummary;
 
 pub use cumulative::cumulative;
-pub use remarks::{gaps, goal_tally};
 pub use zeros::with_zeros;
 
 use crate::definition::{FigureDefinition, Unit, Visibility};
@@ -54,6 +52,7 @@ use crate::oracle::{Oracle, OracleResult};
 use crate::sweep::overlay::{PREDICT, PredictionOverlay};
 use contrast::Contrast;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tidemark_stats::equivalence::Equivalence;
 
@@ -222,6 +221,19 @@ impl SweepFacts {
         asked
     }
 
+    /// The figures that a summary must show: those of [`Self::asked`], and those of the goals.
+    #[must_use]
+    pub fn asked_with_goals(&self) -> Vec<FigureDefinition<'_>> {
+        let mut figures = self.asked();
+        let goals = self.oracles.iter().filter(|oracle| oracle.goal);
+        for figure in goals.filter_map(|goal| FigureDefinition::named(&goal.metric)) {
+            if !figures.contains(&figure) {
+                figures.push(figure);
+            }
+        }
+        figures
+    }
+
     /// All figures that the sweep computes: [`FigureDefinition::all`], and any others that the plan names in its oracles, goals or
     /// `report`, such as the share of fresh reads at a given age.
     #[must_use]
@@ -350,6 +362,41 @@ impl SweepFigures {
         metric.name == "false_positives_per_minute"
             && estimates.all(|estimate| estimate.count == 0)
             && !self.has("time_to_detect_p50_ms")
+    }
+
+    /// The goals that were judged in the cell with this index.
+    pub fn goals_of(&self, cell: usize) -> impl Iterator<Item = &OracleResult> {
+        let label = &self.facts.cells[cell].label;
+        self.oracles.iter().filter(move |checked| {
+            checked.oracle.goal && checked.oracle.cell.as_ref().is_none_or(|of| of == label)
+        })
+    }
+
+    /// Finds the cell in which a figure is worst. A tie goes to the cell that differs from the baseline on the fewest axes.
+    #[must_use]
+    pub fn worst_cell(&self, figure: &FigureDefinition<'_>) -> Option<usize> {
+        let mut cells = Vec::from_iter(0..self.facts.cells.len());
+        cells.sort_by_key(|cell| Reverse(self.facts.cells[*cell].distance()));
+        let badness = |cell| Some((cell, figure.badness(self.figure(cell, figure.name)?.value?)));
+        let worst =
+            (cells.into_iter().filter_map(badness)).max_by(|one, other| one.1.total_cmp(&other.1));
+        worst.map(|(cell, _)| cell)
+    }
+
+    /// How `metric` differs between a cell and the one that has the first case of `axis` instead. `None` if that is the cell itself, or if
+    /// the difference has no value.
+    #[must_use]
+    pub fn difference(&self, cell: usize, axis: usize, metric: &str) -> Option<&Difference> {
+        let facts = &self.facts;
+        let cell = &facts.cells[cell];
+        let Axis { name, cases } = &facts.axes[axis];
+        let condition = (facts.axes.len() > 1).then(|| among(facts, axis, cell));
+        let found = self.differences.iter().find(|found| {
+            found.difference.metric == metric
+                && (&found.axis, &found.case) == (name, &cases[cell.cases[axis]])
+                && found.among == condition
+        });
+        found.filter(|found| found.difference.value.is_some())
     }
 
     /// The estimate of `metric` in the cell with this index, if it was computed.

@@ -48,7 +48,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
     print(&match OutputFormat::json(arguments.json) {
         OutputFormat::Json => serde_json::to_string_pretty(&results)? + "\n",
-        OutputFormat::Text => table(&results),
+        OutputFormat::Text(_) => table(&results),
     })?;
     let checked = results.iter().flat_map(|figures| &figures.oracles);
     let missed = checked

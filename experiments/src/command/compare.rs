@@ -7,7 +7,7 @@ use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::terminal::{escaped, print};
 use tidemark_report::doubts::WithDoubts;
 use tidemark_report::style::ColourMode;
-use tidemark_report::summary;
+use tidemark_report::summary::{self, Verbosity};
 use tidemark_runner::compare::{JudgedComparison, RegressionLimit};
 use tidemark_runner::exit;
 use tidemark_runner::record::choose_result;
@@ -25,6 +25,9 @@ pub(super) struct Arguments {
     /// Exit with code 9 if a figure changes by more than this, like `--fail-on 'stale > +1pt'`; may be repeated.
     #[arg(long, value_name = "LIMIT")]
     fail_on: Vec<RegressionLimit>,
+    /// Also print every row, the whole set-ups, and the evidence for each limit.
+    #[arg(long)]
+    verbose: bool,
     /// Print the comparison as JSON.
     #[arg(long)]
     json: bool,
@@ -43,7 +46,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         let claims = summary::claims(&judged.verdict, |_| true, ColourMode::Plain);
         tidemark_core::say!("{}", escaped(claims.trim_end()));
     } else {
-        print(&judged.text(style()))?;
+        print(&judged.text(Verbosity::of_flag(arguments.verbose), style()))?;
     }
     exit::of(&judged.verdict).map(|()| ExitCode::SUCCESS)
 }

@@ -9,10 +9,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_proxy::tool::socket_address;
 use tidemark_real::token::{AuthToken, VARIABLE};
-use tidemark_report::summary::Verbosity;
 use tidemark_runner::run::run;
 use tidemark_runner::run::{DEFAULT_BACKEND, OutputFormat, RunOptions};
 
@@ -58,19 +56,14 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         sets: arguments.changes.sets,
         out: arguments.out,
         cell: arguments.cell,
-        history: HistoryRetention::Kept,
+        history: None,
         jobs: None,
         shard: None,
         live: arguments.live,
         hosts: Some(arguments.hosts),
-        say: OutputFormat::json(arguments.json),
+        format: OutputFormat::json(arguments.json),
     };
-    run(
-        &request,
-        (HistoryRetention::Kept, Verbosity::Screen),
-        steered::run,
-    )
-    .map(code)
+    run(&request, steered::run).map(code)
 }
 
 /// Runs the agent, which starts nodes on this host for a remote runner. An attached agent ends when its standard input closes.

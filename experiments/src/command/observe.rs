@@ -10,7 +10,7 @@ use tidemark_console::terminal::print;
 use tidemark_core::event::Milestone;
 use tidemark_plan_language::Goal;
 use tidemark_report::overview::RunOverview;
-use tidemark_report::summary::{self, RunState, Verbosity};
+use tidemark_report::summary::{RunQuestion, Verbosity};
 use tidemark_runner::name::shortened;
 use tidemark_runner::record::{ClusterRecord, RunFolder, choose_result, setup_of_run};
 use tidemark_runner::run::{OutputFormat, judge, observe, style};
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
     /// Compare a sweep's cells on these figures instead of its own, like `--report 't-staleness p50'`. Its files stay as they are.
     #[arg(long, value_name = "FIGURE")]
     report: Vec<FigureList>,
-    /// Print a sweep's whole summary, also if it is longer than 40 lines.
+    /// Also print the whole set-up, every row, further figures, and the evidence for each goal.
     #[arg(long)]
     verbose: bool,
     /// Print the figures as JSON.
@@ -39,29 +39,14 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     arguments.code.apply();
     let run = arguments.run.as_deref().map(choose_result);
     let run = run.unwrap_or_else(|| newest(Path::new("results")));
-    let format = OutputFormat::json(arguments.json);
-    let Arguments {
-        goals,
-        report,
-        verbose,
-        ..
-    } = arguments;
-    let verbosity = if *verbose || !report.is_empty() {
-        Verbosity::Whole
-    } else {
-        Verbosity::Screen
-    };
+    let format = OutputFormat::json_or(arguments.json, Verbosity::of_flag(arguments.verbose));
+    let Arguments { goals, report, .. } = arguments;
     match results_folder_if_running(&run) {
         _ if !goals.is_empty() || !report.is_empty() => {
-            judge(
-                &run,
-                goals,
-                &FigureList::joined(report),
-                (format, verbosity),
-            )?;
+            judge(&run, goals, &FigureList::joined(report), format)?
         }
         Some(out) => print_figures_so_far(&run, &out, format)?,
-        None => observe(&run, (format, verbosity))?,
+        None => observe(&run, format)?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -79,9 +64,9 @@ fn results_folder_if_running(run: &Path) -> Option<PathBuf> {
 fn print_figures_so_far(run: &Path, out: &Path, format: OutputFormat) -> anyhow::Result<()> {
     let (folder, record) = RunFolder::open(run).class(ErrorClass::File)?;
     let mut figures = folder.observe(&record).class(ErrorClass::File)?.figures;
-    if format == OutputFormat::Json {
+    let OutputFormat::Text(verbosity) = format else {
         return print(&(serde_json::to_string_pretty(&figures)? + "\n"));
-    }
+    };
     // Without an end, the summary would say that the run broke off.
     figures.run.ended = Some(Milestone::Ended);
     let verdict = tidemark_report::claims::of_figures(&figures);
@@ -94,7 +79,14 @@ fn print_figures_so_far(run: &Path, out: &Path, format: OutputFormat) -> anyhow:
         notes: &[],
         manifest: &record.manifest,
     };
-    let text = summary::text(overview, "", RunState::Running, style());
+    let text = overview
+        .outline(RunQuestion {
+            report: &record.report,
+            histograms: "",
+            has_report: false,
+            verbosity,
+        })
+        .text(style());
     print(&format!(
         "The cluster is still running. These are its figures so far; `{} cluster down{}` ends it and writes the report.\n\n{}\n",
         program(),

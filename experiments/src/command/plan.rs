@@ -85,7 +85,7 @@ impl PlanArguments {
         if let Some(backend) = &self.backend {
             return Ok((draft, backend.clone()));
         }
-        let choices = draft.carriers()?;
+        let choices = draft.backends()?;
         let mut runnable = choices.iter().filter(|choice| !choice.predicts());
         let default = if choices.is_empty() {
             DEFAULT_BACKEND
@@ -136,7 +136,7 @@ fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
     }
     // The plan must be valid for its other back-ends too, of which one may run a model.
     let mut other_cells = Vec::new();
-    for choice in draft.carriers()? {
+    for choice in draft.backends()? {
         if !choice.predicts() && arguments.backend.is_none() {
             other_cells.extend(
                 draft

@@ -44,7 +44,7 @@ pub(super) struct Arguments {
     /// The most seeds that a precision may take in one cell; by default 100.
     #[arg(long, value_name = "SEEDS", help_heading = SWEEPS)]
     max_seeds: Option<NonZeroUsize>,
-    /// Compare a sweep's cells on these figures instead of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list figures`
+    /// Show these figures instead of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list figures`
     /// has all of them.
     #[arg(long, value_name = "FIGURE", help_heading = FIGURES)]
     report: Vec<FigureList>,
@@ -76,7 +76,7 @@ pub(super) struct Arguments {
     /// Show the run in a browser, with buttons to break the cluster. It runs on real processes.
     #[arg(long, conflicts_with_all = ["backend", "shard"], help_heading = OUTPUT)]
     live: bool,
-    /// Print a sweep's whole summary, also if it is longer than 40 lines.
+    /// Also print the whole set-up, every row, further figures, and the evidence for each goal.
     #[arg(long, help_heading = OUTPUT)]
     verbose: bool,
     /// Print the figures as JSON.
@@ -108,14 +108,14 @@ impl Arguments {
             sets: self.changes.sets,
             out: self.out,
             cell: self.cell,
-            history: if self.keep {
-                HistoryRetention::Kept
-            } else {
-                HistoryRetention::Removed
+            history: match (self.keep, self.no_history) {
+                (true, _) => Some(HistoryRetention::Kept),
+                (_, true) => Some(HistoryRetention::Removed),
+                (false, false) => None,
             },
             jobs: self.jobs,
             shard: self.shard,
-            say: OutputFormat::json(self.json),
+            format: OutputFormat::json_or(self.json, Verbosity::of_flag(self.verbose)),
         })
     }
 
@@ -146,25 +146,12 @@ impl Arguments {
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    let single_run_history = if arguments.no_history {
-        HistoryRetention::Removed
+    let ended = if arguments.resume {
+        resume(&arguments.request()?)
     } else {
-        HistoryRetention::Kept
+        run(&arguments.request()?, crate::live::steered::run)
     };
-    let verbosity = if arguments.verbose {
-        Verbosity::Whole
-    } else {
-        Verbosity::Screen
-    };
-    if arguments.resume {
-        return resume(&arguments.request()?, (single_run_history, verbosity)).map(code);
-    }
-    run(
-        &arguments.request()?,
-        (single_run_history, verbosity),
-        crate::live::steered::run,
-    )
-    .map(code)
+    ended.map(code)
 }
 
 /// The exit code for the way a run ended. An interrupted run gives 130, as in shells.

@@ -154,10 +154,10 @@ fn sweep(request: run::RunOptions) -> anyhow::Result<ShardedJob> {
         "run".to_owned()
     };
     let plan = (!runs_by_name).then(|| PLAN.to_owned());
-    let keep = (request.history == HistoryRetention::Kept).then(|| "--keep".to_owned());
+    let keep = (whole.history == HistoryRetention::Kept).then(|| "--keep".to_owned());
     let cells = sweep.cells.iter();
     let simulated = cells.clone().filter(|cell| !is_real(&cell.backend));
-    let run_bytes = cells.clone().map(|cell| match request.history {
+    let run_bytes = cells.clone().map(|cell| match whole.history {
         HistoryRetention::Kept => cost::disk_with_history(&cell.plan),
         HistoryRetention::Removed => cost::FIGURES_BYTES,
     });
@@ -173,7 +173,7 @@ fn sweep(request: run::RunOptions) -> anyhow::Result<ShardedJob> {
             .map(|cell| duration(&[&cell.plan], &cell.backend, sweep.seeds.len(), 1))
             .sum(),
         out: request.out,
-        format: request.say,
+        format: request.format,
     })
 }
 
@@ -235,7 +235,7 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
         disk_bytes: 0,
         seconds: request.seeds as f64 * SECONDS_PER_SEED * build_slowdown(),
         out: request.out,
-        format: OutputFormat::Text,
+        format: OutputFormat::json(false),
     })
 }
 

@@ -84,7 +84,7 @@ impl Needs {
     /// Finds out what the built-in plan `name` needs on the back-ends that it names.
     fn of(name: &str) -> anyhow::Result<Self> {
         let draft = UnresolvedPlan::read(name, &[])?;
-        let mut backends = draft.carriers()?;
+        let mut backends = draft.backends()?;
         if backends.is_empty() {
             backends.extend(BackendChoice::whole(DEFAULT_BACKEND));
         }

@@ -10,7 +10,7 @@ use tidemark_plan_language::Plan;
 use tidemark_real::deploy::Hosts;
 use tidemark_runner::backends::in_real_time;
 use tidemark_runner::record::{ClusterLock, RunFolder};
-use tidemark_runner::run::{RunOptions, run_one};
+use tidemark_runner::run::{RunOptions, execute_and_summarise};
 
 /// Runs a plan on real processes, with the live view and control service if `request.live` is set, and on the hosts of `request.hosts` if
 /// given. `create` makes the run's folder; it is called only once the lock is taken and the hosts have started.
@@ -48,7 +48,7 @@ pub fn run(
         };
         in_real_time(run, folder, hosts.as_ref(), steering).map(Into::into)
     };
-    let ended = run_one(&mut execute, (folder, record), &request.out, request.say);
+    let ended = execute_and_summarise(&mut execute, &folder, &record, &request.out, request.format);
     if let Some(controls) = controls {
         controls.close();
     }

@@ -161,7 +161,7 @@ fn a_change_can_be_read_from_a_file() {
 /// The error that a user gets for this plan, without colours.
 fn refused(plan: &str, sets: &[String]) -> String {
     let loaded = UnresolvedPlan::read(plan, sets).and_then(|draft| {
-        draft.carriers()?;
+        draft.backends()?;
         draft.sweep("sim")
     });
     let Err(error) = loaded else {

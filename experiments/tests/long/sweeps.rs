@@ -159,7 +159,7 @@ fn of_plan(plan: &str, sets: &[String]) -> Sweep {
 fn a_plan_that_varies_nothing_is_no_sweep_and_names_no_back_end() {
     assert!(!of_plan("quickstart", &[]).varies());
     let named = |plan: &str, sets: &[String]| {
-        let carriers = UnresolvedPlan::read(plan, sets)?.carriers()?;
+        let carriers = UnresolvedPlan::read(plan, sets)?.backends()?;
         let names = carriers.iter().map(|carrier| carrier.name);
         anyhow::Ok(names.collect::<Vec<_>>())
     };

@@ -146,7 +146,7 @@ fn every_reproduction_is_a_valid_plan_with_a_goal() {
     assert!(plans.len() >= 7, "{plans:?}");
     for path in plans {
         let draft = UnresolvedPlan::read(&path, &[]).unwrap();
-        let sweep = draft.sweep(draft.carriers().unwrap()[0].name).unwrap();
+        let sweep = draft.sweep(draft.backends().unwrap()[0].name).unwrap();
         assert!(!sweep.varies() && sweep.oracles.len() == 1, "{path}");
     }
 }

@@ -10,6 +10,9 @@ pub struct Manifest {
     pub format: u32,
     /// The resolved plan, including every default.
     pub plan_toml: String,
+    /// What the user's plan files and command line have changed, in words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
     /// The command that repeats the run.
     pub replay: String,
     /// The version of tidemark that executed the run.

@@ -96,3 +96,12 @@ fn clock(other: &ClockFigures) -> String {
         "{sources} {reads} a different clock than the observer. Those timestamps were shifted by {sign}{offset} (± {bound})."
     )
 }
+
+/// A warning that the time and outcome of some operations were recorded by a node, not by the client. The client may have waited longer, or
+/// got no answer. `None` if there were no such operations.
+pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
+    let operations = counted(figures.timed_by_nodes?.get(), "operations");
+    Some(format!(
+        "For {operations}, the time and the outcome are the node's: the client may have waited longer, or got no answer."
+    ))
+}

@@ -14,7 +14,7 @@ use tidemark_metrics::sweep::choice::ChoiceTable;
 use tidemark_metrics::sweep::words::expected;
 use tidemark_metrics::sweep::{RunSummary, SweepFigures, check_in_plan_time, parity};
 use tidemark_verdict::{
-    Chances, Claim, ClaimKind, ClaimSource, Incident, ReasonKind, Status, Verdict,
+    Chances, Claim, ClaimEntry, ClaimKind, ClaimSource, Incident, ReasonKind, Status, Verdict,
 };
 
 /// The verdict that follows from the figures of a run alone.
@@ -75,12 +75,15 @@ pub(crate) fn of_goals<'a>(
             continue;
         }
         let mut status = goals::status(checked, &verdict.coverage, data);
+        let mut judged = goals::judged_value(checked, &status, &verdict.coverage, data);
         if let Status::Broken { evidence } = &mut status
             && checked.oracle.metric == LOST_WRITES
         {
             evidence.extend(losses.iter().map(|sentence| format!("\n{sentence}")));
+            judged.causes.extend_from_slice(losses);
         }
         let mut claim = goal_claim(&checked.oracle, status);
+        claim.judged = judged;
         // The other figures of the run are in its own time, so say why this one differs.
         if in_plan_time.is_some() {
             let words = format!("{}, with time_scale = {scale} undone", claim.statement);
@@ -128,7 +131,8 @@ pub fn of_sweep(
         let part = of_goals(blank, cell_oracles, data, losses, 1.0);
         verdict.include(if cells.len() > 1 { &cell.label } else { "" }, part);
     }
-    if let Some(claim) = ChoiceTable::of(figures).as_ref().and_then(any_choice_claim) {
+    let choices = ChoiceTable::of(figures);
+    if let Some(claim) = choices.and_then(|choices| any_choice_claim(&choices, &verdict)) {
         verdict.sum_up(ClaimSource::Goal, claim);
     }
     if let Some((result, explanation)) = parity(figures) {
@@ -289,33 +293,37 @@ fn goal_claim(goal: &Oracle, status: Status) -> Claim {
     Claim::new(expected(goal), kind, status)
 }
 
-/// Returns the claim that at least one of the alternatives (*choices*) that a sweep compares meets all goals. `None` if the table ranks no
-/// choices.
-fn any_choice_claim(choices: &ChoiceTable<'_>) -> Option<Claim> {
-    let standings = choices.standings();
-    let first_choice_with = |verdict| {
-        let standing = standings
-            .iter()
-            .find(|standing| standing.verdict == verdict);
-        standing.map(|standing| format!("“{}”", choices.names[standing.choice]))
-    };
-    let status = match (
-        first_choice_with(oracle::Verdict::Holds),
-        first_choice_with(oracle::Verdict::Unknown),
-    ) {
-        (Some(name), _) => Status::held(
-            format!("{name} does"),
+/// Returns the claim that at least one choice meets all goals. `verdict` has the goals of each cell. `None` if no choice has a goal.
+fn any_choice_claim(choices: &ChoiceTable<'_>, verdict: &Verdict) -> Option<Claim> {
+    let met = choices.with_verdict(oracle::Verdict::Holds);
+    let undecided = choices.with_verdict(oracle::Verdict::Unknown);
+    let cheapest = met.iter().chain(&undecided).next();
+    let status = match cheapest {
+        Some(_) if !met.is_empty() => Status::held(
+            format!("{} does", choices.quoted(&met[..1])),
             Chances::new(choices.conditions.len() as u64, "conditions"),
         ),
-        (None, Some(name)) => Status::not_judged(
-            ReasonKind::TooUncertain,
-            format!("no choice was shown to meet all goals, but {name} may"),
-            "see which of its goals were not judged in the report",
-        ),
-        (None, None) => Status::broken("no choice meets all goals"),
+        Some(choice) => {
+            let cells = &choices.figures.facts.cells;
+            let is_of_choice = |entry: &&ClaimEntry| {
+                let mut conditions = choices.conditions.iter();
+                conditions.any(|condition| cells[condition.cell(*choice)].label == entry.scope)
+            };
+            let mut entries = verdict.claims().iter().filter(is_of_choice);
+            let remedy = entries.find_map(|entry| match &entry.claim.status {
+                Status::NotJudged(reason) => Some(reason.remedy.as_str()),
+                Status::Held { .. } | Status::Broken { .. } => None,
+            });
+            let name = choices.quoted(&[*choice]);
+            let cause = format!("no choice was shown to meet all goals, but {name} may");
+            Status::not_judged(ReasonKind::TooUncertain, cause, remedy.unwrap_or_default())
+        }
+        None if choices.standings().is_empty() => return None,
+        None => Status::broken("no choice meets all goals"),
     };
-    (!standings.is_empty())
-        .then(|| Claim::new("a choice meets all goals", ClaimKind::Bound, status))
+    let mut claim = Claim::new("a choice meets all goals", ClaimKind::Bound, status);
+    claim.judged.text = (!met.is_empty()).then(|| choices.quoted(&met));
+    Some(claim)
 }
 
 const MIN_PARITY_SEEDS: u64 = 10;

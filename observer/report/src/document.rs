@@ -51,12 +51,8 @@ pub(crate) enum Block<'a> {
     Command(String),
     /// A plot. The terminal leaves it out.
     Plot(&'a Plot),
-    /// The unplanned incidents of a run, and its checks (*claims*) that failed or could not be decided. In the terminal, the checks take at
-    /// most `most_lines` lines.
-    Problems {
-        verdict: &'a Verdict,
-        most_lines: usize,
-    },
+    /// The unplanned incidents of a run, and its checks (*claims*) that failed or could not be decided.
+    Problems(&'a Verdict),
     /// All checks (*claims*) of a run, each with its outcome: held, broken or not judged.
     Claims(&'a Verdict),
     /// Something that only a page can show, such as shaded cells. The terminal and Markdown show the `substitute`.

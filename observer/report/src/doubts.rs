@@ -166,6 +166,7 @@ fn weigh(
 
     // `flaw` is the distance from the best value, so that an availability of 99.9% counts as 0.1%.
     let (lowest, highest) = figure.unit.bounds();
+    let with_timeouts = evidence(missing.clone()).with_timeouts();
     let may_be_better = evidence(missing.clone()).may_be_better(value);
     let (worse, loss, gain, flaw) = if figure.is_better_when_higher() == Some(true) {
         let fall = evidence(missing.clone()).possible_fall();
@@ -195,6 +196,7 @@ fn weigh(
         at_least,
         reach,
         cause,
+        with_timeouts,
     };
     Some((doubt, at_least.is_some() || reach > TOLERANCE * flaw))
 }

@@ -1,13 +1,12 @@
 //! The findings of a run that need a sentence, because they are no single figure: warnings, notes and the fate of hints.
 
-use crate::caveats::{clocks, gaps, unjudged_multi_key_operations, unjudged_reads};
-use crate::{doubts, failures, losses};
+use crate::caveats::{clocks, gaps, timed_by_nodes, unjudged_multi_key_operations, unjudged_reads};
+use crate::{doubts, losses};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::catalog::LOST_WRITES;
-use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::measured::{Figures, LAST_READS, Value, WorstOccurrence};
 use tidemark_metrics::metric::multi_key::HOW_KEYS_COUNT;
-use tidemark_metrics::oracle::RUNNING;
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, milliseconds, seconds, sentence};
 
@@ -17,7 +16,13 @@ pub(crate) fn warnings(figures: &Figures) -> Vec<String> {
     sentences.extend(wrong(figures));
     sentences.extend(duplicates(figures));
     sentences.extend(losses::sentences(&figures.loss_episodes));
-    sentences.extend(figures.unjudged_reads.as_ref().map(unjudged_reads));
+    sentences.extend(holes(figures));
+    sentences
+}
+
+/// What the history lacks: reads that could not be judged, and missing events.
+pub(crate) fn holes(figures: &Figures) -> Vec<String> {
+    let mut sentences = Vec::from_iter(figures.unjudged_reads.as_ref().map(unjudged_reads));
     sentences.extend(unjudged_multi_key_operations(figures));
     if lacks_events(figures) {
         sentences.extend(gaps(figures));
@@ -31,7 +36,7 @@ pub(crate) fn notes(figures: &Figures) -> Vec<String> {
     if figures.multi_key.is_some() {
         sentences.push(HOW_KEYS_COUNT.to_owned());
     }
-    sentences.extend(failures::timed_by_nodes(figures));
+    sentences.extend(timed_by_nodes(figures));
     sentences.extend(clocks(&figures.clocks));
     if !lacks_events(figures) {
         sentences.extend(gaps(figures));
@@ -76,10 +81,7 @@ pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
 
 /// How the run was carried out, such as "simulated".
 pub(crate) fn backend(figures: &Figures) -> &str {
-    match figures.run.backend.as_str() {
-        RUNNING => "a running store",
-        name => tidemark_metrics::sweep::words::backend_in_words(name),
-    }
+    tidemark_metrics::sweep::words::backend_in_words(&figures.run.backend)
 }
 
 /// Says how many writes were stored as hints, and what became of the hints.
@@ -157,7 +159,7 @@ pub(crate) fn lost(figures: &Figures) -> String {
     };
     let all = counted(lost.of, "acknowledged writes");
     let cause = &doubt.cause;
-    match losses::at_least(&lost, &doubt) {
+    match losses::at_least(lost.count, lost.of, &doubt) {
         0 => format!("The check at the end found no loss among {all}, but {cause}."),
         lost => format!("The store lost at least {} of {all}: {cause}.", count(lost)),
     }
@@ -214,6 +216,18 @@ pub(crate) fn duplicates(figures: &Figures) -> Option<String> {
             count(reads)
         )
     })
+}
+
+/// Returns [`DEV_BUILD_WARNING`] if a development build has measured times, and one of the `shown` figures depends on its speed.
+pub(crate) fn dev_build_warning(
+    has_dev_build_times: bool,
+    shown: &[FigureDefinition<'_>],
+) -> Option<String> {
+    let is_timed = |figure: &FigureDefinition<'_>| {
+        matches!(figure.unit, Unit::Milliseconds | Unit::Seconds)
+            || matches!(figure.subject(), Subject::Throughput | Subject::Freshness)
+    };
+    (has_dev_build_times && shown.iter().any(is_timed)).then(|| DEV_BUILD_WARNING.to_owned())
 }
 
 /// The warning on times that a program measured on a real clock, if it was not a release build.

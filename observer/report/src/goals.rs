@@ -12,11 +12,13 @@
 
 mod chances;
 mod direction;
+mod judged;
 mod missing;
 mod remedy;
 
 pub use chances::chances_of;
 pub(crate) use direction::Effect;
+pub(crate) use judged::judged_value;
 pub use missing::MissingEvidence;
 pub(crate) use remedy::longer_measurement;
 pub use remedy::{DataSource, more_seeds};

@@ -16,7 +16,7 @@ pub(crate) fn notable_failures(availability: Option<f64>) -> Option<f64> {
 
 /// A remark like "(78% failed)" to show beside a cell's value of `figure`. The share is that of the reads beside a latency of reads, and
 /// that of the writes beside one of writes. Empty unless `figure` is the first such latency among the `shown` figures, and the share is at
-/// least 1%.
+/// least 1%. Also empty if the availability is shown anyway.
 pub(crate) fn failures_beside(
     figures: &SweepFigures,
     cell: usize,
@@ -29,7 +29,8 @@ pub(crate) fn failures_beside(
         .filter(is_latency)
         .find(|other| successes_of(other) == successes);
     let failed = failures(figures, cell, successes);
-    let Some(failed) = failed.filter(|_| first_alike == Some(figure)) else {
+    let shows_failures = (shown.iter()).any(|other| other.subject() == Subject::Availability);
+    let Some(failed) = failed.filter(|_| first_alike == Some(figure) && !shows_failures) else {
         return String::new();
     };
     // The share is that of the whole run, even if the latency is only that of a phase or a site.
@@ -68,29 +69,6 @@ pub(crate) fn legend(
     sentences
 }
 
-/// Names the cell in which most operations failed, if that is notable.
-///
-/// It tells reads from writes, because a setting often makes only one kind fail, which the share of all operations hides.
-pub(crate) fn most_failures(figures: &SweepFigures) -> Option<String> {
-    let cell = figures.worst_cell(&FigureDefinition::named(AVAILABILITY)?)?;
-    let all = percent(failures(figures, cell, AVAILABILITY)?);
-    let failed = |availability| Some(percent(1.0 - figures.figure(cell, availability)?.value?));
-    let shares = match (failed(READS), failed(WRITES)) {
-        (Some(reads), Some(writes)) => format!("{reads} of the reads and {writes} of the writes"),
-        _ => format!("{all} of the operations"),
-    };
-    let availability = |cell| figures.figure(cell, AVAILABILITY)?.value;
-    let cells = &figures.facts.cells;
-    let is_tied = |other: &usize| availability(*other) == availability(cell);
-    let label = &cells[cell].label;
-    Some(match (0..cells.len()).filter(is_tied).count() {
-        _ if cells.len() == 1 => format!("{shares} failed."),
-        1 => format!("Failures are most common in “{label}”: {shares}."),
-        tied if tied == cells.len() => format!("In each cell, {shares} failed."),
-        tied => format!("Failures are most common in {tied} cells, such as “{label}”: {shares}."),
-    })
-}
-
 /// The share of operations that failed in a cell, if it is notable. `successes` names the figure for the share that succeeded.
 fn failures(figures: &SweepFigures, cell: usize, successes: &str) -> Option<f64> {
     notable_failures(figures.figure(cell, successes)?.value)
@@ -108,7 +86,6 @@ fn is_latency(figure: &&FigureDefinition<'_>) -> bool {
     figure.subject() == Subject::Latency
 }
 
-const AVAILABILITY: &str = "availability";
 const READS: &str = "reads_available";
 const WRITES: &str = "writes_available";
 /// A latency gets a remark about failed operations if at least this share of operations failed. Latencies leave failed operations out, so

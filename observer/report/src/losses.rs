@@ -2,7 +2,6 @@
 
 use tidemark_metrics::measured::{Figures, LossEpisode};
 use tidemark_metrics::sweep::doubt::Doubt;
-use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, seconds};
 use tidemark_verdict::{AVOID_OVERWRITES, Chance, MissingObservations, ObservationKind};
 
@@ -45,10 +44,10 @@ pub(crate) fn unchecked_fault(figures: &Figures) -> Option<MissingObservations> 
     ))
 }
 
-/// The number of lost writes, with those that reads have proved.
-pub(crate) fn at_least(lost: &Rate, doubt: &Doubt) -> u64 {
-    let proved = doubt.at_least.map(|share| (share * lost.of as f64).round());
-    proved.map_or(lost.count, |writes| writes as u64)
+/// The number of lost writes, with those that reads have proved. The check at the end found `lost` of `all` acknowledged writes missing.
+pub(crate) fn at_least(lost: u64, all: u64, doubt: &Doubt) -> u64 {
+    let proved = doubt.at_least.map(|share| (share * all as f64).round());
+    proved.map_or(lost, |writes| writes as u64)
 }
 
 /// Describes the first few episodes (groups of writes lost around the same faults). If those sentences do not name every lost write, a last

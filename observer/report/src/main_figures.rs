@@ -3,12 +3,9 @@
 //! Every row explains its own number, so that a reader needs no legend. Rows about things that did not happen, such as hints or
 //! membership changes, are left out.
 
-pub(crate) mod causes;
 mod multi_key;
 mod service;
 mod upkeep;
-
-pub(crate) use causes::{anomaly_cause, failure_reason, stale_read_cause};
 
 use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::measured::{Figures, LEFT_OUT};

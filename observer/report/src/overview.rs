@@ -1,4 +1,4 @@
-//! What both the summary and the report of a single run begin with: the set-up, whatever is wrong or was not judged, and the main figures.
+//! What the report of a single run begins with: the set-up, whatever is wrong or was not judged, and the main figures.
 
 use crate::document::{Block, Document, Tone};
 use crate::findings;
@@ -28,25 +28,26 @@ pub struct RunOverview<'a> {
     pub manifest: &'a Manifest,
 }
 
-/// What the terminal or a page adds to the parts that they share.
-#[derive(Default)]
+/// The parts of the opening that only a page can show.
 pub(crate) struct Additions<'a> {
     /// Replaces the set-up, if that is not the plan's.
     pub(crate) setup: Option<Block<'a>>,
     pub(crate) problems: Document<'a>,
     pub(crate) before_figures: Document<'a>,
     pub(crate) beside_figures: Document<'a>,
-    pub(crate) after_figures: Document<'a>,
 }
 
 impl<'a> RunOverview<'a> {
-    /// Lays out the opening of a summary or a report. The doubts about the figures come before them.
+    /// Lays out the opening of the report. The doubts about the figures come before them.
     pub(crate) fn document(self, additions: Additions<'a>) -> Document<'a> {
-        let mut problems = Document::from_iter([Block::Problems {
-            verdict: self.verdict,
-            most_lines: usize::MAX,
-        }]);
+        let mut problems = Document::from_iter([Block::Problems(self.verdict)]);
         problems.say(Tone::Problem, &self.setup.warnings);
+        problems.say(
+            Tone::Problem,
+            self.setup
+                .has_dev_build_times
+                .then_some(findings::DEV_BUILD_WARNING),
+        );
         problems.say(Tone::Problem, findings::warnings(self.figures));
         problems.append(additions.problems);
 
@@ -70,7 +71,6 @@ impl<'a> RunOverview<'a> {
                 body,
             });
         }
-        document.append(additions.after_figures);
         document.say(Tone::Note, findings::notes(self.figures));
         document.say(Tone::Note, self.notes);
         document

@@ -32,6 +32,8 @@ pub struct Setup {
     pub faults: Vec<String>,
     /// Warnings that the set-up may not be what the user intends. The report of a single run lists them with the run's problems.
     pub warnings: Vec<String>,
+    /// True if a development build measured times on a real clock, so that its own slowness adds to them.
+    pub has_dev_build_times: bool,
 }
 
 /// One part of a set-up, such as the store, with the lines that describe it.
@@ -55,6 +57,46 @@ impl Setup {
             faults: faults.collect(),
             ..Self::default()
         }
+    }
+
+    /// False for the empty set-up of a cell or a result that no plan describes.
+    pub(crate) fn is_known(&self) -> bool {
+        *self != Self::default()
+    }
+
+    /// The store and the repair that `all` set-ups have in common, and the faults of the first. A fault that others lack is marked.
+    pub(crate) fn shared(all: &[&Self]) -> Self {
+        let Some(first) = all.first() else {
+            return Self::default();
+        };
+        let mut store = first.store.clone();
+        store.retain(|phrase| all.iter().all(|other| other.store.contains(phrase)));
+        let has_same_repair = all.iter().all(|other| other.repair == first.repair);
+        let marked = |fault: &String| {
+            let is_shared = all.iter().all(|other| other.faults.contains(fault));
+            format!("{fault}{}", if is_shared { "" } else { VARIED })
+        };
+        Self {
+            store,
+            repair: first.repair.clone().filter(|_| has_same_repair),
+            faults: first.faults.iter().map(marked).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// The set-up of a summary: the store in one line, what the user has changed, and the faults.
+    pub(crate) fn brief(&self, changes: &[String]) -> Vec<String> {
+        let repair = self.repair.as_deref().map(|mechanisms| match mechanisms {
+            [] => "no repair".to_owned(),
+            _ => mechanisms.join(", "),
+        });
+        let mut store = vec![self.store.join(", ")];
+        store.extend(repair);
+        let mut lines = vec![store.join("; ")];
+        lines.extend_from_slice(changes);
+        lines.push(shortened(&self.faults).join("; "));
+        lines.retain(|line| !line.is_empty());
+        lines
     }
 
     /// The parts that have something to show, in the order in which they are shown.
@@ -133,6 +175,8 @@ fn shortened(lines: &[String]) -> Vec<String> {
     shown.iter().cloned().chain([rest]).collect()
 }
 
+/// What follows a phrase that only some cells of a sweep have.
+pub(crate) const VARIED: &str = " (varied)";
 /// The column of the terminal at which the text beside a label begins.
 const INDENT: usize = 11;
 /// How many lines the faults, or the rules of the network, may take.

@@ -1,17 +1,13 @@
-//! Summaries for the terminal. Each shows what was run, then whatever is wrong or was not judged, then a small table, in at most 100
-//! columns.
+//! Summaries for the terminal, in at most 100 columns. Those of a run, a sweep and a comparison share one [`Outline`].
 
 mod comparison;
 mod measured;
-mod oracles;
 mod run;
 mod showdown;
-mod sweep;
 
+pub use crate::outline::{NextStep, Outline, Verbosity};
 pub use crate::terminal::{claims, held_claims, incidents, notes, open_claims};
-pub use comparison::{ComparedResult, ComparisonOverview, compared};
+pub use comparison::{ComparedCell, ComparedResult, ComparisonOverview};
 pub use measured::{MeasurementOverview, measured};
-pub use oracles::theory;
-pub use run::{RunState, text};
+pub use run::RunQuestion;
 pub use showdown::showdown;
-pub use sweep::{Verbosity, sweep};

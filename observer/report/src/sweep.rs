@@ -1,10 +1,73 @@
-//! What the summary and the report of a sweep say, as [documents](crate::document).
+//! What the summary and the report of a sweep say.
 
 pub(crate) mod chapters;
-pub(crate) mod choices;
-mod effects;
+mod choices;
 mod legend;
-pub(crate) mod opening;
-pub(crate) mod prediction;
+mod matrix;
+mod outline;
+mod prediction;
 mod setup;
-pub(crate) mod values;
+mod values;
+
+use crate::outline::NextStep;
+use crate::outline::findings::CellRuns;
+use crate::setup::Setup;
+use std::collections::BTreeMap;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::sweep::doubt::Doubts;
+use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFigures};
+use tidemark_verdict::Verdict;
+
+/// A sweep's question, its set-up and its answer.
+#[derive(Clone, Copy)]
+pub struct SweepOverview<'a> {
+    /// What was measured.
+    pub figures: &'a SweepFigures,
+    /// The runs of each cell. Empty if they are not known.
+    pub samples: &'a RunsByCell,
+    /// What the plans and the runs' folders add to the figures.
+    pub preface: &'a PlanSummary,
+    /// Where the sweep's files are, and how to repeat it.
+    pub manifest: &'a Manifest,
+}
+
+/// The parts of a sweep's report that come from its plans and not from its figures.
+#[derive(Clone, Debug, Default)]
+pub struct PlanSummary {
+    /// A description of each cell's settings, such as its nodes and quorums, in the order of the cells. The description is empty for a cell
+    /// without a measured run. The whole list is empty if no plans are known.
+    pub setups: Vec<Setup>,
+    /// Reasons to doubt the figures.
+    pub warnings: Vec<String>,
+    /// True if a development build measured times on a real clock.
+    pub has_dev_build_times: bool,
+    /// Sentences about what the figures depend on, or lack.
+    pub notes: Vec<String>,
+    /// Sentences on whether the cells reached the precision that the plan asks for. `None` if it asks for none, so that all cells have the
+    /// same seeds.
+    pub precision: Option<Vec<String>>,
+    /// Whether the sweep met its goals and checks, and which unplanned events occurred in its runs.
+    pub verdict: Verdict,
+    /// For each cell, the figures that may be much worse than measured. Empty if the runs are not known.
+    pub doubts: Vec<Doubts>,
+    /// For each cell, the command that explains a typical stale read, or else repeats a run that had one. `None` without stale reads.
+    pub examples: Vec<Option<NextStep>>,
+}
+
+impl<'a> SweepOverview<'a> {
+    /// The runs of the cell with this index.
+    fn cell(self, cell: usize) -> CellRuns<'a> {
+        static NO_RUNS: BTreeMap<u64, RunSummary> = BTreeMap::new();
+        static NO_DOUBTS: Doubts = Doubts::new();
+        let cells = &self.figures.facts.cells;
+        CellRuns {
+            label: if cells.len() > 1 {
+                &cells[cell].label
+            } else {
+                ""
+            },
+            runs: self.samples.get(cell).unwrap_or(&NO_RUNS),
+            doubts: self.preface.doubts.get(cell).unwrap_or(&NO_DOUBTS),
+        }
+    }
+}

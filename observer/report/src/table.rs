@@ -5,8 +5,6 @@
 mod markup;
 mod terminal;
 
-use tidemark_stats::words::counted;
-
 /// A table whose first column names the rows. The last cell of a short row may extend over the remaining columns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Table {
@@ -29,8 +27,6 @@ pub(crate) struct Row {
     pub(crate) kind: RowKind,
     /// How far the name is indented. The row belongs to the nearest row above it that is indented less.
     pub(crate) depth: usize,
-    /// True if the row stays when the table is [shortened](Table::shortened).
-    pub(crate) is_essential: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,6 +82,24 @@ impl Table {
         }
     }
 
+    /// Adds a last column, which has one of the `texts` in each row that is no title. Adds nothing if all of them are empty.
+    pub(crate) fn add_column(&mut self, head: &str, texts: Vec<String>) {
+        if texts.iter().all(String::is_empty) {
+            return;
+        }
+        self.heads.push(Head {
+            block: String::new(),
+            name: head.to_owned(),
+        });
+        let rows = self
+            .rows
+            .iter_mut()
+            .filter(|row| row.kind != RowKind::Title);
+        for (row, text) in rows.zip(texts) {
+            row.cells.push(text.into());
+        }
+    }
+
     /// Adds rows below a title, and indents them. If the title is empty, the rows are added as they are.
     pub(crate) fn add_group(&mut self, title: &str, rows: impl IntoIterator<Item = Row>) {
         let depth = usize::from(!title.is_empty());
@@ -97,35 +111,6 @@ impl Table {
         }
         let rows = rows.into_iter();
         self.rows.extend(rows.map(|row| Row { depth, ..row }));
-    }
-
-    /// Shortens the table to about `most_rows` rows. It keeps the essential rows and the rows under which they are indented, and fills the
-    /// remaining room from the top. An added last row says how many rows were left out.
-    pub(crate) fn shortened(mut self, most_rows: usize) -> Self {
-        if self.rows.len() <= most_rows {
-            return self;
-        }
-
-        // Going upwards, the next row that is indented less than an essential one is the row that it belongs to.
-        let mut wanted_depth = 0;
-        for row in self.rows.iter_mut().rev() {
-            if row.is_essential || row.depth < wanted_depth {
-                row.is_essential = true;
-                wanted_depth = row.depth;
-            }
-        }
-        let all_rows = self.rows.len();
-        let essential = self.rows.iter().filter(|row| row.is_essential).count();
-        let mut room = most_rows.saturating_sub(essential + 1);
-        self.rows.retain(|row| {
-            let has_room = !row.is_essential && room > 0;
-            room -= usize::from(has_room);
-            row.is_essential || has_room
-        });
-        let left_out = counted((all_rows - self.rows.len()) as u64, "more rows");
-        let last = format!("… the report has {left_out}");
-        self.rows.push(Row::new([last]));
-        self
     }
 
     /// Splits the table by columns into tables that each satisfy `fits`. Each of them repeats the column of row names. Columns under a
@@ -221,7 +206,7 @@ impl Row {
 impl Cell {
     /// True if the mark says that the value has changed. The value is then bold.
     fn is_significant(&self) -> bool {
-        !self.mark.is_empty() && self.mark != UNDECIDED
+        !self.mark.is_empty()
     }
 }
 
@@ -234,33 +219,11 @@ impl From<String> for Cell {
     }
 }
 
-/// The mark that follows a value if the runs cannot tell whether that value has changed.
-pub(crate) const UNDECIDED: &str = "?";
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::style::ColourMode;
     use maud::Render as _;
-
-    /// If this fails, the worst cell of a long table is cut off, or stands below a row that it is not compared with.
-    #[test]
-    fn a_shortened_table_keeps_an_essential_row_and_its_title() {
-        let mut table = Table::new(["", "share"], []);
-        for title in ["a", "b", "c"] {
-            let row = |number| Row {
-                is_essential: (title, number) == ("c", 2),
-                ..Row::named(&format!("{title}{number}"), ["1%".to_owned()])
-            };
-            table.add_group(title, [1, 2].map(row));
-        }
-        let rows = table.shortened(5).rows;
-        let names = Vec::from_iter(rows.iter().map(|row| row.cells[0].text.as_str()));
-        assert_eq!(
-            names,
-            ["a", "a1", "c", "c2", "… the report has 5 more rows"]
-        );
-    }
 
     /// If this fails, many columns or long names push values out of the terminal, or names that differ at their ends look alike.
     #[test]

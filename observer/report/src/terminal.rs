@@ -10,21 +10,26 @@ use tidemark_verdict::{ClaimEntry, ClaimLine, LineRole, Outcome, Verdict};
 /// many more the report lists.
 #[must_use]
 pub fn incidents(verdict: &Verdict, style: ColourMode) -> Vec<String> {
+    warnings(&first_incidents(verdict), style)
+}
+
+/// The sentences of [`incidents`].
+pub(crate) fn first_incidents(verdict: &Verdict) -> Vec<String> {
     let mut sentences = verdict.incidents_with_remedies();
     if sentences.len() > INCIDENTS {
         let rest = sentences.split_off(INCIDENTS - 1).len();
         sentences.push(format!("The report lists {rest} more such problems."));
     }
-    warnings(&sentences, style)
+    sentences
 }
 
-/// Formats the goals, promises and limits that were broken or could not be checked. A summary shows them before its figures.
+/// Formats the goals, promises and limits that were broken or could not be checked.
 #[must_use]
 pub fn open_claims(verdict: &Verdict, style: ColourMode) -> String {
     claims(verdict, |claim| claim.outcome() != Outcome::Held, style)
 }
 
-/// Formats the goals, promises and limits that held. A summary shows them after its figures.
+/// Formats the goals, promises and limits that held.
 #[must_use]
 pub fn held_claims(verdict: &Verdict, style: ColourMode) -> String {
     claims(verdict, |claim| claim.outcome() == Outcome::Held, style)
@@ -38,14 +43,21 @@ pub fn claims(
     is_shown: impl Fn(&ClaimEntry) -> bool,
     style: ColourMode,
 ) -> String {
-    // The marks ✓, ✗ and ? begin their lines, so that they stand out from the indented tables, and so that scripts can find them.
+    ended(&painted_claims(
+        verdict.layout(is_shown, COLUMNS - 2),
+        style,
+    ))
+}
+
+/// Colours the lines of claims. The marks ✓, ✗ and ? begin their lines, so that they stand out from the indented tables, and so that scripts
+/// can find them.
+pub(crate) fn painted_claims(lines: Vec<ClaimLine>, style: ColourMode) -> Vec<String> {
     let painted = |ClaimLine { role, text }| match role {
         LineRole::Heading => style.paint(BOLD, &text),
         LineRole::Result(Outcome::Held) | LineRole::Gap | LineRole::Detail => text,
         LineRole::Result(_) => style.paint(YELLOW, &text),
     };
-    let lines = verdict.layout(is_shown, COLUMNS - 2);
-    ended(&Vec::from_iter(lines.into_iter().map(painted)))
+    lines.into_iter().map(painted).collect()
 }
 
 /// Wraps sentences that a reader must not overlook, and marks them by colour.

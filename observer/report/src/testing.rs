@@ -2,9 +2,9 @@
 
 use crate::explain::StaleReadTrace;
 use crate::overview::RunOverview;
-use crate::preface::PlanSummary;
 use crate::setup::Setup;
 use crate::style::ColourMode;
+use crate::sweep::{PlanSummary, SweepOverview};
 use crate::timeline::Timeline;
 use crate::{claims, pages, plot, summary};
 use tidemark_history::manifest::Manifest;
@@ -38,21 +38,25 @@ pub(crate) fn page(
 }
 
 pub(crate) fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
-    pages::sweep_page(
-        figures,
-        manifest,
-        &plan_summary(figures),
-        &render_sweep(figures),
-    )
+    with_overview(figures, manifest, pages::sweep_page)
 }
 
 pub(crate) fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
-    pages::sweep_markdown(
+    with_overview(figures, manifest, pages::sweep_markdown)
+}
+
+fn with_overview(
+    figures: &SweepFigures,
+    manifest: &Manifest,
+    render: fn(SweepOverview<'_>, &[plot::Plot]) -> String,
+) -> String {
+    let overview = SweepOverview {
         figures,
+        samples: &Vec::new(),
+        preface: &plan_summary(figures),
         manifest,
-        &plan_summary(figures),
-        &render_sweep(figures),
-    )
+    };
+    render(overview, &render_sweep(figures))
 }
 
 pub(crate) fn text(
@@ -70,7 +74,13 @@ pub(crate) fn text(
         notes: &[],
         manifest,
     };
-    summary::text(overview, "", summary::RunState::Ended, style)
+    let asked = summary::RunQuestion {
+        report: &[],
+        histograms: "",
+        has_report: true,
+        verbosity: summary::Verbosity::Brief,
+    };
+    overview.outline(asked).text(style)
 }
 
 /// Has only the verdict on the sweep's goals and checks.

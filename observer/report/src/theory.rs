@@ -19,28 +19,26 @@ pub(crate) fn chapter(checked: &[OracleResult]) -> Document<'static> {
     document
 }
 
-/// Builds the section of a summary that compares theoretical predictions with measurements: a heading, and a table of at most `most_rows`
-/// rows. It is empty if there are no predictions.
-pub(crate) fn section<'a>(
-    checked: impl Iterator<Item = &'a OracleResult>,
-    most_rows: usize,
-) -> Document<'static> {
-    let mut document = Document::default();
-    if let Some(table) = table(checked) {
-        document.add(Block::Heading(HEADING.to_owned()));
-        document.add(Block::Table(table.shortened(most_rows)));
-    }
-    document
-}
+/// Builds the section of a summary that compares theoretical predictions with measurements. If they are more than `most_rows`, it has only
+/// those that were not confirmed, and counts the others. It is empty if there are no predictions.
+pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'static> {
+    let oracles = Vec::from_iter(checked.iter().filter(|result| !result.oracle.goal));
+    let total = oracles.len();
+    let mut shown = oracles;
+    shown.retain(|result| total <= most_rows || result.verdict != Verdict::Holds);
 
-/// Says how many of the values that theory predicts (oracles) were confirmed. `None` without oracles.
-pub(crate) fn tally(checked: &[OracleResult]) -> Option<String> {
-    let oracles = checked.iter().filter(|result| !result.oracle.goal);
-    let total = oracles.clone().count() as u64;
-    let held = oracles
-        .filter(|result| result.verdict == Verdict::Holds)
-        .count();
-    (total > 0).then(|| format!("Theory: {held} of {} held.", counted(total, "expectations")))
+    let mut document = Document::default();
+    let held = total - shown.len();
+    if let Some(table) = table(shown.into_iter()) {
+        document.add(Block::Heading(HEADING.to_owned()));
+        document.add(Block::Table(table));
+    }
+    let all = counted(total as u64, "expectations");
+    document.say(
+        Tone::Plain,
+        (held > 0).then(|| format!("Theory: {held} of {all} held.")),
+    );
+    document
 }
 
 /// Builds the table that compares theoretical predictions with measurements, and highlights the predictions that are not confirmed. The

@@ -8,23 +8,15 @@ pub(super) struct Column {
     pub(super) name: &'static str,
     shown: Visibility,
     compared: ComparisonStyle,
-    is_main: bool,
 }
 
 impl Column {
-    /// Marks a figure of the table that opens the summary of a single run. The summary of a sweep adds it if it changes much.
-    const fn main(mut self) -> Self {
-        self.is_main = true;
-        self
-    }
-
     /// Returns a copy of `figure` with the settings of this table column: when a report shows the figure, and how its values are
     /// compared.
     pub(super) fn show<'a>(&self, figure: FigureDefinition<'a>) -> FigureDefinition<'a> {
         FigureDefinition {
             shown: self.shown,
             compared: self.compared,
-            is_main: self.is_main,
             ..figure
         }
     }
@@ -35,7 +27,6 @@ const fn always(name: &'static str, compared: ComparisonStyle) -> Column {
         name,
         shown: Visibility::Always,
         compared,
-        is_main: false,
     }
 }
 
@@ -44,27 +35,26 @@ const fn if_asked(name: &'static str, compared: ComparisonStyle) -> Column {
         name,
         shown: Visibility::IfAsked,
         compared,
-        is_main: false,
     }
 }
 
 pub(super) const COLUMNS: &[Column] = &[
-    always("goodput", Level).main(),
+    always("goodput", Level),
     if_asked("offered_load", Level),
     if_asked("served_load", Level),
     if_asked("attempts_per_second", Level),
-    always("availability", Difference).main(),
-    always("stale", Number).main(),
-    always("t_staleness_p99_ms", Level).main(),
+    always("availability", Difference),
+    always("stale", Number),
+    always("t_staleness_p99_ms", Level),
     always("fresh_at_0ms", Difference),
-    always("latency_get_ok_p50_ms", Level).main(),
-    always("latency_get_ok_p99_ms", Level).main(),
-    always("latency_put_ok_p50_ms", Level).main(),
-    always("latency_put_ok_p99_ms", Level).main(),
-    always("siblings", Number).main(),
-    always("lost_writes", Number).main(),
-    always("time_to_detect_p50_ms", Level).main(),
-    always("false_positives_per_minute", Level).main(),
+    always("latency_get_ok_p50_ms", Level),
+    always("latency_get_ok_p99_ms", Level),
+    always("latency_put_ok_p50_ms", Level),
+    always("latency_put_ok_p99_ms", Level),
+    always("siblings", Number),
+    always("lost_writes", Number),
+    always("time_to_detect_p50_ms", Level),
+    always("false_positives_per_minute", Level),
     always("false_positive_p50_ms", Level),
     if_asked("fresh_at_10ms", Difference),
     if_asked("fresh_at_100ms", Difference),
@@ -76,10 +66,10 @@ pub(super) const COLUMNS: &[Column] = &[
     if_asked("remote_visible_p50_ms", Level),
     if_asked("remote_visible_p99_ms", Level),
     if_asked("remote_never_visible", Difference),
-    if_asked("read_your_writes_broken", Difference).main(),
-    if_asked("monotonic_reads_broken", Difference).main(),
-    if_asked("monotonic_writes_broken", Difference).main(),
-    if_asked("writes_follow_reads_broken", Difference).main(),
+    if_asked("read_your_writes_broken", Difference),
+    if_asked("monotonic_reads_broken", Difference),
+    if_asked("monotonic_writes_broken", Difference),
+    if_asked("writes_follow_reads_broken", Difference),
     if_asked("gamma_positive", Difference),
     if_asked("reads_available", Difference),
     if_asked("writes_available", Difference),
@@ -90,7 +80,7 @@ pub(super) const COLUMNS: &[Column] = &[
     if_asked("hints_kept", Difference),
     if_asked("hints_delivered", Difference),
     if_asked("hints_dropped", Difference),
-    if_asked("keys_diverged_at_end", Difference).main(),
+    if_asked("keys_diverged_at_end", Difference),
     if_asked("sweep_keys_compared_after_heal", Difference),
     if_asked("time_to_failed_probe_whole_s", Difference),
     if_asked("false_probes_per_minute", Difference),
@@ -106,13 +96,13 @@ pub(super) const COLUMNS: &[Column] = &[
     if_asked("side_2_detected_available", Difference),
     if_asked("siblings_after", Difference),
     if_asked("converged_after_partition_s", Difference),
-    if_asked("fractured_reads", Number).main(),
-    if_asked("non_snapshot_reads", Number).main(),
+    if_asked("fractured_reads", Number),
+    if_asked("non_snapshot_reads", Number),
     if_asked("unjudged_multi_key_reads", Number),
     if_asked("multi_key_availability", Difference),
-    if_asked("multi_key_partial", Number).main(),
+    if_asked("multi_key_partial", Number),
     if_asked("latency_multi_get_ok_p50_ms", Level),
-    if_asked("latency_multi_get_ok_p99_ms", Level).main(),
+    if_asked("latency_multi_get_ok_p99_ms", Level),
     if_asked("latency_multi_put_ok_p50_ms", Level),
-    if_asked("latency_multi_put_ok_p99_ms", Level).main(),
+    if_asked("latency_multi_put_ok_p99_ms", Level),
 ];

@@ -42,6 +42,7 @@ pub use layout::{
 use serde::{Deserialize, Serialize};
 use tidemark_core::event::StoreEvent;
 use tidemark_core::message::Method;
+use tidemark_history::VariantName;
 
 /// Why a replica lacked a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -117,6 +118,12 @@ impl Cause {
             Self::InFlight => "still in flight",
             Self::Unmatched => "unmatched",
         }
+    }
+
+    /// The name of the figure for the share of stale reads that have this cause.
+    #[must_use]
+    pub fn figure(self) -> String {
+        format!("cause_{}", VariantName(&self)).replace('-', "_")
     }
 }
 

@@ -79,6 +79,13 @@ impl Causes {
         }
     }
 
+    /// The first stale read that has the most frequent cause; `None` without stale reads.
+    #[must_use]
+    pub fn typical_read(&self) -> Option<OperationId> {
+        let most_frequent = self.rows.iter().max_by_key(|row| row.reads)?;
+        most_frequent.witnesses.first().copied()
+    }
+
     /// Returns the share of stale reads that have this cause; `None` if there were no stale reads.
     #[must_use]
     pub fn share(&self, cause: Cause) -> Option<f64> {
@@ -217,8 +224,11 @@ impl Metric for CauseCounter {
         };
         let share_of = |marks: Option<&Sum>| marks.into_iter().fold(self.reads.clone(), Sum::plus);
         for cause in Cause::ALL {
-            let name = format!("cause_{}", snake_case(&cause));
-            recorder.sum(&name, &share_of(self.by_cause.get(&cause)), &self.reads);
+            recorder.sum(
+                &cause.figure(),
+                &share_of(self.by_cause.get(&cause)),
+                &self.reads,
+            );
         }
         let cured = self.by_cure.values().fold(self.reads.clone(), Sum::plus);
         for cure in RepairMechanism::ALL {

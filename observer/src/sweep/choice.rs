@@ -2,14 +2,12 @@
 //! chosen alternative must cope with.
 
 mod best;
-mod findings;
 mod goals;
 
+pub use goals::GoalStatus;
 pub(super) use goals::adapt;
-pub use goals::{GoalStatus, Requirement};
 
 use super::doubt::{Doubt, Doubts};
-use super::effects::add_most_moved;
 use super::words::listed;
 use super::{SweepFacts, SweepFigures};
 use crate::catalog::{READ_LATENCY, WRITE_LATENCY};
@@ -86,7 +84,6 @@ impl<'a> ChoiceTable<'a> {
                 .into_iter()
                 .filter_map(FigureDefinition::named),
         );
-        add_most_moved(self.figures, &mut columns);
         let with_twin = |figure: FigureDefinition<'a>| {
             let is_twin = |other: &FigureDefinition<'_>| {
                 (figure.stem(), other.stem()) == (READ_LATENCY, WRITE_LATENCY)
@@ -128,14 +125,27 @@ impl<'a> ChoiceTable<'a> {
         self.doubts.get(condition.cells[choice])?.get(metric)
     }
 
-    /// The opening sentences of a report that compares alternatives: which of them meet the goals, and which of those is the best by
-    /// latency and by bytes. Without goals, the sentences name the best of all alternatives.
+    /// The condition under which a figure is worst for a choice, or the first of them if several are equally bad. Only those count
+    /// whose index `is_candidate` accepts. `None` if none of them has a value.
     #[must_use]
-    pub fn headline(&self) -> Vec<String> {
-        match self.standings() {
-            standings if standings.is_empty() => self.overview(),
-            standings => self.recommendation(&standings),
-        }
+    pub fn worst_condition(
+        &self,
+        choice: usize,
+        figure: &FigureDefinition<'_>,
+        is_candidate: impl Fn(usize) -> bool,
+    ) -> Option<&Condition<'a>> {
+        let badness = |condition| {
+            let value = self.estimate(choice, condition, figure.name)?.value?;
+            let doubt = self.doubt(choice, condition, figure.name);
+            let value = doubt.map_or(value, |doubt| doubt.judged(value));
+            Some((condition, figure.badness(value)))
+        };
+        let candidates = (0..self.conditions.len())
+            .rev()
+            .filter(|index| is_candidate(*index));
+        let conditions = candidates.filter_map(|index| badness(&self.conditions[index]));
+        let (worst, _) = conditions.max_by(|(_, one), (_, other)| one.total_cmp(other))?;
+        Some(worst)
     }
 }
 
@@ -180,7 +190,8 @@ fn axis(facts: &SweepFacts) -> Option<usize> {
     facts.axes.iter().position(|axis| axis.name == AXIS)
 }
 
-const AXIS: &str = "choice";
+/// The name of the axis whose cases are choices.
+pub const AXIS: &str = "choice";
 /// The figure that says which choice is cheaper.
 const COST: &str = "bytes_per_operation";
 const BETWEEN_SITES: &str = "bytes_between_sites_per_operation";

@@ -3,7 +3,8 @@
 use crate::estimate::Estimate;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use tidemark_stats::words::SPACE;
+use std::fmt;
+use tidemark_stats::words::{SPACE, milliseconds};
 
 /// Why the true value of a figure may be far from the measured one.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -17,6 +18,26 @@ pub struct Doubt {
     pub reach: f64,
     /// Why observations are missing, as a clause in lower case.
     pub cause: String,
+    /// The value with the operations that timed out. `None` unless the figure is a percentile of a latency, and they settle its value.
+    #[serde(skip)]
+    pub with_timeouts: Option<LatencyWithTimeouts>,
+}
+
+/// A percentile of a latency among all operations, of which those that timed out count as the slowest. Goals are judged by it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum LatencyWithTimeouts {
+    Milliseconds(f64),
+    /// So many operations timed out that the percentile is one of them.
+    Timeout,
+}
+
+impl fmt::Display for LatencyWithTimeouts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Milliseconds(ms) => f.write_str(&milliseconds(*ms)),
+            Self::Timeout => f.write_str("timeout"),
+        }
+    }
 }
 
 /// How a measured value may be wrong.
@@ -32,6 +53,16 @@ pub enum Bias {
 pub type Doubts = BTreeMap<String, Doubt>;
 
 impl Doubt {
+    /// The number to compare in place of the `measured` one. It is infinite for a latency that is a timeout.
+    #[must_use]
+    pub fn judged(&self, measured: f64) -> f64 {
+        match self.with_timeouts {
+            Some(LatencyWithTimeouts::Timeout) => f64::INFINITY,
+            Some(LatencyWithTimeouts::Milliseconds(ms)) => ms,
+            None => self.at_least.unwrap_or(measured),
+        }
+    }
+
     /// The estimate to show in place of the `measured` one.
     #[must_use]
     pub fn shown(&self, measured: &Estimate) -> Estimate {
@@ -71,5 +102,14 @@ pub fn with_sign(doubt: Option<&Doubt>, value: String) -> String {
     match doubt {
         Some(doubt) => format!("{}{SPACE}{value}", doubt.bias.sign()),
         None => value,
+    }
+}
+
+/// Like [`with_sign`], but a latency whose value with the timeouts is known gets that value, and needs no sign.
+#[must_use]
+pub fn as_judged(doubt: Option<&Doubt>, value: String) -> String {
+    match doubt.and_then(|doubt| doubt.with_timeouts) {
+        Some(latency) => latency.to_string(),
+        None => with_sign(doubt, value),
     }
 }

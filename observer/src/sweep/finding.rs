@@ -1,7 +1,6 @@
 //! What the runs show about a difference between two cells.
 
 use super::Difference;
-use super::words::SEVERAL;
 use crate::definition::{ComparisonStyle, FigureDefinition};
 use crate::estimate::Estimate;
 
@@ -9,6 +8,15 @@ impl Difference {
     /// Whether the difference between the compared figures is significant: its 95% interval excludes 0.
     pub fn is_detected(&self) -> bool {
         self.margins() > 1.0
+    }
+
+    /// The mark of a significant difference: ▲ for a rise, and ▼ for a fall.
+    pub fn arrow(&self) -> &'static str {
+        if self.difference.value > Some(0.0) {
+            "▲"
+        } else {
+            "▼"
+        }
     }
 
     /// The ratio of the two figures, if tables and sentences show it in place of their difference; otherwise `None`.
@@ -30,7 +38,7 @@ impl Difference {
     }
 
     /// The larger of the two figures divided by the smaller; infinite if only one of them is 0.
-    pub(super) fn factor(&self) -> f64 {
+    pub fn factor(&self) -> f64 {
         match self.ratio.as_ref().and_then(|ratio| ratio.value) {
             Some(ratio) => ratio.max(1.0 / ratio),
             None if self.difference.value.is_some_and(|value| value != 0.0) => f64::INFINITY,
@@ -39,7 +47,7 @@ impl Difference {
     }
 
     pub(super) fn is_large(&self) -> bool {
-        self.factor() >= SEVERAL
+        self.factor() >= LARGE
     }
 }
 
@@ -56,5 +64,7 @@ fn margins(estimate: &Estimate, scale: fn(f64) -> f64) -> f64 {
     }
 }
 
+/// A difference is large if one figure is this many times the other.
+const LARGE: f64 = 1.5;
 /// Tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;

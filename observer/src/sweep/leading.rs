@@ -68,6 +68,14 @@ impl SweepFigures {
     }
 }
 
+/// What a plan with closed-loop clients reports if it names no figures.
+pub const CLOSED_LOOP_REPORT: [&str; 5] = [
+    "served_load",
+    "latency_get_ok_mean_ms",
+    "stale",
+    "latency_put_ok_mean_ms",
+    "availability",
+];
 const DETECTION: [&str; 2] = ["time_to_detect_p50_ms", "false_positives_per_minute"];
 const USUAL: [&str; 4] = [
     "stale",

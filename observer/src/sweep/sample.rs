@@ -9,7 +9,9 @@ use crate::definition::{
 };
 use crate::hlog;
 use crate::hlog::HlogError;
-use crate::measured::{DERIVED_GOODPUT, FigureSelection, Figures, SummaryRow, WHOLE};
+use crate::measured::{
+    Causes, DERIVED_GOODPUT, FailureRow, FigureSelection, Figures, SummaryRow, WHOLE,
+};
 use crate::rows::{during_faults, rows};
 use crate::sweep::plot::THROUGHPUT;
 use crate::timeline::Timeline;
@@ -46,8 +48,10 @@ pub struct RunSummary {
     pub is_closed_loop: bool,
     /// True if a few large random episodes, such as bursts of loss, shaped the run. Its own intervals then understate how much runs vary.
     pub has_random_episodes: bool,
-    /// How many of the writes that lacked a quorum did so only because their relay was out of reach.
-    pub failures_at_relays: u64,
+    /// Why the run's reads were stale. Empty if that is not known.
+    pub causes: Causes,
+    /// Why the run's operations failed. Empty if that is not known.
+    pub failures: Vec<FailureRow>,
     /// True if the run has recorded its goodput. Otherwise that figure is derived from counts that include the read before a write.
     has_goodput_of_workload: bool,
     /// The figures that the run computed, if its plan limits them with `figures = "reported"`. `None` if it computed all figures.
@@ -86,10 +90,8 @@ impl RunSummary {
             clients: figures.clients.clone(),
             course: Arc::new(RunCourse::of(figures, scale)),
             selection: figures.selection.clone(),
-            failures_at_relays: (figures.failures.iter().flatten())
-                .filter(|row| row.reason.is_at_relay)
-                .map(|row| row.operations)
-                .sum(),
+            causes: figures.causes.known().cloned().unwrap_or_default(),
+            failures: figures.failures.clone().unwrap_or_default(),
             has_goodput_of_workload: figures.value(DERIVED_GOODPUT).is_none(),
             length_s: (figures.whole.until_s - figures.whole.from_s) / scale,
             ..Self::of_rows(rows, hlog, scale)?
@@ -398,7 +400,7 @@ impl RunSummary {
     }
 
     /// The run's own 95% interval of a figure. For a prediction, it is computed from the number of trials.
-    pub(super) fn interval(&self, figure: &FigureDefinition<'_>) -> Option<(f64, f64)> {
+    pub fn interval(&self, figure: &FigureDefinition<'_>) -> Option<(f64, f64)> {
         if !self.is_predicted {
             return self.row(figure.name)?.interval;
         }

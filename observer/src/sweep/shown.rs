@@ -41,7 +41,14 @@ impl<'a> ShownFigures<'a> {
     /// The doubt about a figure in the cell with this index.
     #[must_use]
     pub fn doubt(&self, cell: usize, metric: &str) -> Option<&'a Doubt> {
-        self.doubts.get(cell)?.get(metric)
+        self.doubts_of(cell).get(metric)
+    }
+
+    /// All doubts about the cell with this index.
+    #[must_use]
+    pub fn doubts_of(&self, cell: usize) -> &'a Doubts {
+        static NONE: Doubts = Doubts::new();
+        self.doubts.get(cell).unwrap_or(&NONE)
     }
 
     /// Like [`ChoiceTable::of`], with the doubts.

@@ -1,9 +1,9 @@
 //! Formats the figures of a sweep for people, in the same way for reports and the terminal.
 
 use super::{Axis, Difference, SweepFacts, SweepFigures};
-use crate::definition::{Aggregation, ComparisonStyle, FigureDefinition, Subject, Unit};
+use crate::definition::{Aggregation, FigureDefinition, Subject, Unit};
 use crate::estimate::Estimate;
-use crate::oracle::{Oracle, OracleResult, Verdict};
+use crate::oracle::{Oracle, OracleResult, RUNNING, Verdict};
 use tidemark_stats::words::{SPACE, bare, count, counted, milliseconds, none, number, seconds};
 
 /// Formats a figure with its interval.
@@ -76,17 +76,6 @@ pub fn expected(oracle: &Oracle) -> String {
     let formula = oracle.formula.as_ref();
     let formula = formula.map_or_else(String::new, |formula| format!(" = {formula}"));
     format!("{about}{formula} {}", bounds.join(", "))
-}
-
-/// The symbol that shows whether a user's goal is met, missed or undecided. Empty for a theory's prediction.
-#[must_use]
-pub fn mark(checked: &OracleResult) -> &'static str {
-    match checked.verdict {
-        _ if !checked.oracle.goal => "",
-        Verdict::Holds => "✓ ",
-        Verdict::Fails => "✗ ",
-        Verdict::Unknown => "? ",
-    }
 }
 
 /// Says in words whether a theory's prediction holds or a user's goal is met, or why that is unknown.
@@ -185,6 +174,7 @@ pub fn backend_in_words(name: &str) -> &str {
         "real" => "real processes",
         "namespaces" => "real servers in namespaces",
         "sim" => "simulated",
+        RUNNING => "a running store",
         other => other,
     }
 }
@@ -270,44 +260,8 @@ pub fn said(found: &Difference) -> String {
         .map_or_else(|| difference(&found.difference), ratio)
 }
 
-/// Describes a difference with the figure's name, as part of a sentence: “98% fewer stale reads [97, 99]”.
-#[must_use]
-pub fn phrase(found: &Difference) -> String {
-    let name = &found.difference.metric;
-    let about = FigureDefinition::named(name).map_or_else(|| name.clone(), |figure| label(&figure));
-    let ratio = found.shown_ratio();
-    let Some((ratio, value)) = ratio.and_then(|ratio| Some((ratio, ratio.value?))) else {
-        return format!("{about} {}", difference(&found.difference));
-    };
-    let is_less = value < 1.0;
-    let is_little = value < SEVERAL;
-    let said = |ratio: f64| match is_less {
-        // `bare` never rounds to 0% or 100%.
-        true => signed(1.0 - ratio, bare).replace('+', ""),
-        false if is_little => signed(ratio - 1.0, bare).replace('+', ""),
-        false => number(ratio),
-    };
-    let mut ordered = ratio.clone();
-    if is_less {
-        (ordered.low, ordered.high) = (ratio.high, ratio.low);
-    }
-    let (value, ends) = (said(value), interval(&ordered, said));
-    match compared(name) {
-        ComparisonStyle::Difference => format!("{about} {}", difference(&found.difference)),
-        ComparisonStyle::Number | ComparisonStyle::Level if ratio.value == Some(1.0) => {
-            format!("no change in {about}{}", few(ratio))
-        }
-        ComparisonStyle::Number if is_less => format!("{value}% fewer {about}{ends}"),
-        ComparisonStyle::Number if is_little => format!("{value}% more {about}{ends}"),
-        ComparisonStyle::Number => format!("{value} times as many {about}{ends}"),
-        ComparisonStyle::Level if is_less => format!("{about} {value}% lower{ends}"),
-        ComparisonStyle::Level if is_little => format!("{about} {value}% higher{ends}"),
-        ComparisonStyle::Level => format!("{about} {value} times as high{ends}"),
-    }
-}
-
 /// A figure's label for use in a sentence. Commas there separate figures, so a detail goes into brackets: "clock distance (all actors)".
-pub(super) fn label(figure: &FigureDefinition<'_>) -> String {
+pub fn label(figure: &FigureDefinition<'_>) -> String {
     let about = figure.about();
     match about.split_once(", ") {
         Some((name, detail)) if figure.phase().is_none() => format!("{name} ({detail})"),
@@ -321,10 +275,6 @@ pub(super) fn listed(words: &[String]) -> String {
         Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
         _ => words.concat(),
     }
-}
-
-fn compared(name: &str) -> ComparisonStyle {
-    FigureDefinition::named(name).map_or(ComparisonStyle::Difference, |figure| figure.compared)
 }
 
 fn interval(estimate: &Estimate, end: impl Fn(f64) -> String) -> String {
@@ -353,7 +303,7 @@ fn is_same(estimate: &Estimate, (low, high): (f64, f64)) -> bool {
 }
 
 /// A remark on how many runs a figure rests on, if other runs have no value for it. Otherwise empty.
-pub(super) fn few(estimate: &Estimate) -> String {
+fn few(estimate: &Estimate) -> String {
     match estimate.value {
         Some(_) if estimate.seeds < estimate.runs => part(estimate.seeds, estimate.runs),
         Some(_) | None => String::new(),
@@ -420,8 +370,6 @@ fn unit(name: &str) -> Unit {
 pub(crate) const WITHIN: &str = "within 3 points (less near 0% or 100%)";
 /// Relative tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;
-/// From this ratio on, a change is worded as a multiple ("2 times as many"). Below it, it is worded as a percentage ("40% more").
-pub(super) const SEVERAL: f64 = 1.5;
 
 pub(crate) fn about(found: &Difference) -> String {
     FigureDefinition::named(&found.difference.metric)
@@ -432,7 +380,6 @@ pub(crate) fn about(found: &Difference) -> String {
 mod tests {
     use super::*;
     use crate::sweep::RunSummary;
-    use crate::sweep::effects::{EffectTable, Entry, main_figures};
     use crate::sweeps;
     use std::collections::BTreeMap;
 
@@ -472,10 +419,6 @@ mod tests {
         );
         assert_eq!(runs(&figures, &[CONVERGED]), "2 to 3 of 3 runs");
         assert_eq!(runs(&figures, &["phi"]), "3 seeds from 1 to 3");
-        let table = EffectTable::new(&figures, &main_figures(&figures));
-        let texts: String = table.entries().map(Entry::text).collect();
-        let texts = texts.replace(SPACE, " ");
-        assert!(texts.contains("5.5 s (2 of 3 runs)"), "{texts}");
     }
 
     /// If this fails, a percentile of three values looks precise, or the ends of 12 s are in milliseconds.

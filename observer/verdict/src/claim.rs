@@ -17,6 +17,20 @@ pub struct Claim {
     /// The statement for people, if `statement` is in a notation that they may misread.
     #[serde(skip)]
     paraphrase: Option<String>,
+    /// What a summary says of the claim's figure. Empty if the claim is about no figure.
+    #[serde(skip)]
+    pub judged: JudgedValue,
+}
+
+/// The value of a claim's figure as it was judged, and what explains that value.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct JudgedValue {
+    /// The value in a few characters. `None` if it alone does not show why the claim ended as it did.
+    pub text: Option<String>,
+    /// How far the value is beyond its limit, in the figure's unit. It tells which of several cells is the worst.
+    pub excess: f64,
+    /// Sentences on the main causes of the value.
+    pub causes: Vec<String>,
 }
 
 impl Claim {
@@ -27,6 +41,7 @@ impl Claim {
             property,
             status,
             paraphrase: None,
+            judged: JudgedValue::default(),
         }
     }
 

@@ -6,6 +6,7 @@
 
 mod chances;
 mod claim;
+mod conclusion;
 mod coverage;
 mod incident;
 mod missing;
@@ -15,7 +16,8 @@ mod terminal;
 mod verdict;
 
 pub use chances::Chances;
-pub use claim::{Claim, ClaimKind, Status};
+pub use claim::{Claim, ClaimKind, JudgedValue, Status};
+pub use conclusion::Conclusion;
 pub use coverage::{Answer, Chance, ChanceRow, Coverage, RequestClass};
 pub use incident::{Incident, Overload, SHORTEST_TIMEOUT_MS};
 pub use missing::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};

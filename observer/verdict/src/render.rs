@@ -175,18 +175,23 @@ impl ClaimEntry {
     /// The claim's first line: a mark (✓, ✗ or ?), its scope, its statement and its result.
     #[must_use]
     pub fn heading(&self) -> String {
-        let TopicWords { held, broken, .. } = self.topic.words();
-        let (mark, result) = match self.claim.status {
-            Status::Held { .. } => ('✓', held),
-            Status::Broken { .. } => ('✗', broken),
-            Status::NotJudged(_) => ('?', "not judged"),
-        };
+        let (mark, result) = self.mark_and_result();
         let colon = if self.scope.is_empty() { "" } else { ": " };
         format!(
             "{mark} {}{colon}{}: {result}",
             self.scope,
             self.claim.words()
         )
+    }
+
+    /// The claim's mark, and the word for its result, such as "missed".
+    pub(crate) const fn mark_and_result(&self) -> (char, &'static str) {
+        let TopicWords { held, broken, .. } = self.topic.words();
+        match self.claim.status {
+            Status::Held { .. } => ('✓', held),
+            Status::Broken { .. } => ('✗', broken),
+            Status::NotJudged(_) => ('?', "not judged"),
+        }
     }
 
     /// The text below the heading: the evidence or, if the claim was not judged, the cause and the remedy.

@@ -1,5 +1,6 @@
 //! The claims of a verdict for the terminal, in blocks: first what is broken, then what was not judged, and last what held.
 
+use crate::conclusion::Conclusion;
 use crate::verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};
 
 /// One line of the claims in a terminal.
@@ -120,6 +121,18 @@ const fn heading(topic: ClaimSource, outcome: Outcome) -> &'static str {
             "Checks not judged (the data cannot tell whether they pass or fail)"
         }
         (ClaimSource::Check, _) => "Checks passed",
+    }
+}
+
+impl Conclusion {
+    /// Lays out the heading, and the details on indented lines, in at most `columns` characters where possible.
+    #[must_use]
+    pub fn lines(&self, columns: usize) -> Vec<ClaimLine> {
+        let mut lines = wrapped(LineRole::Result(self.outcome), &self.heading, columns);
+        for line in &self.details {
+            lines.extend(wrapped(LineRole::Detail, &format!("  {line}"), columns));
+        }
+        lines
     }
 }
 

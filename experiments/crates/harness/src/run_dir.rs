@@ -35,6 +35,9 @@ pub struct RunManifest {
     pub history: HistoryRetention,
     /// The oracles and goals that apply to the run.
     pub oracles: Vec<Oracle>,
+    /// The figures that the plan's `report` names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub report: Vec<String>,
     /// The figures to compute besides those of `oracles`, if the run computes only the figures that are asked for. `None` if it computes
     /// all figures.
     #[serde(default, skip_serializing_if = "Option::is_none")]

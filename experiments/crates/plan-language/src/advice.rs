@@ -1,14 +1,9 @@
 //! What `plan check` and reports say about settings that matter in a large run.
 
-use crate::backends::SIM;
 use crate::client::RoutingPolicy;
 use crate::cluster::zone_balance::planned_imbalance;
-use crate::{Fault, Plan, workload};
-use tidemark_core::event::{DiskEffect, ProcessEffect};
-use tidemark_replica::admission::OverloadPolicy;
-use tidemark_replica::expiry::AgeMeasure;
-use tidemark_replica::limits::Limits;
-use tidemark_stats::words::{SPACE, percent};
+use crate::{Plan, workload};
+use tidemark_stats::words::SPACE;
 use tidemark_store_interface::system::OWN;
 
 /// Returns the notes that `plan check` prints about a plan's settings. If the workload replays a recorded trace, the first note has several
@@ -101,68 +96,6 @@ fn unknown_hosts_warning(plan: &Plan) -> Option<String> {
     let warning = "Clients do not learn when a partition splits or gets another host, so this client.route may then ask nodes that are \
         no replicas of the key.";
     (moves_keys && plan.client.routes().any(RoutingPolicy::is_by_key)).then(|| warning.to_owned())
-}
-
-/// If the plan's nodes refused the share `refused` of the operations for lack of capacity, returns a note that names the settings by which
-/// they can shed load. `place` says where, and is inserted after "of the operations". `None` if nothing was refused, if the store is not
-/// Tidemark's own, or if its nodes cannot have been overloaded.
-#[must_use]
-pub fn shedding(plan: &Plan, backend: &str, refused: f64, place: &str) -> Option<String> {
-    if plan.system.kind != OWN || refused == 0.0 {
-        return None;
-    }
-    let refusals = format!(
-        "Nodes refused {} of the operations{place} for lack of capacity.",
-        percent(refused)
-    );
-    // A simulated node that takes no time has a queue only while a fault holds it up.
-    let holds_up = |fault: &Fault| match fault.or_stand_in() {
-        Fault::Machine(fault) => {
-            let kind = fault.kind.fault_type();
-            kind.process() == ProcessEffect::Frozen || kind.disk() == DiskEffect::DelaysSyncs
-        }
-        Fault::ByRole(_) | Fault::Members(_) | Fault::Rule(_) => false,
-    };
-    let can_queue = backend != SIM.0
-        || plan.sim.has_service_times()
-        || plan.sim.sync_latency.is_some()
-        || plan.fault.iter().any(holds_up);
-    can_queue.then(|| {
-        let settings = shedding_settings(plan).join(" or ");
-        format!(
-            "{refusals} Unless they had no room for the data, they shed load because of {settings}."
-        )
-    })
-}
-
-/// The settings by which a plan's nodes refuse requests under load. The default limits are so high that they count only if nothing else does.
-fn shedding_settings(plan: &Plan) -> Vec<String> {
-    let mut settings = Vec::new();
-    if plan.admission.policy == OverloadPolicy::ControlledDelay {
-        settings.push("admission.policy = \"controlled-delay\"".to_owned());
-    }
-    if let Some(expiry) = plan.quorums().and_then(|quorums| quorums.expiry)
-        && expiry.by != AgeMeasure::Nothing
-        && !expiry.requests.0.is_zero()
-    {
-        settings.push(format!(
-            "replication.expiry.requests = \"{}\"",
-            expiry.requests
-        ));
-    }
-    let usual = Limits::default();
-    let limits = [
-        ("queue", plan.limits.queue, usual.queue),
-        ("requests", plan.limits.requests, usual.requests),
-    ];
-    let has_lower_limit =
-        !settings.is_empty() || limits.iter().any(|(_, limit, usual)| limit < usual);
-    for (name, limit, usual) in limits {
-        if limit < usual || !has_lower_limit {
-            settings.push(format!("limits.{name} = {limit}"));
-        }
-    }
-    settings
 }
 
 /// Says which figures leave out the keys that the load does not touch, if any do.

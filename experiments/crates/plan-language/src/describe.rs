@@ -2,10 +2,12 @@
 //!
 //! Times are those of the plan that a function is given, so a caller that wants the times of a stretched run passes [`Plan::scaled`].
 
+mod changes;
 mod load;
 mod store;
 pub mod text;
 
+pub(crate) use changes::UserChanges;
 pub use load::{clients, extra_operations, load, workload};
 pub use store::{machine_fault_types, quorum_legend, repair, sites, storage, store};
 

@@ -12,7 +12,7 @@ use crate::latency_files::{LatencyColumn, columns, read_files};
 use crate::schema::schema_check;
 use crate::source::builtin::{BASE_PLAN, LayerFiles, is_built_in, is_in_results, read};
 use crate::source::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
-use crate::source::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
+use crate::source::layers::{BasePlan, Layers, PlanOverride, error_in_source, parse, parse_set};
 use crate::source::{inherited, sources};
 use crate::store_model::{misplaced_setting, modelled};
 use std::path::Path as FilePath;
@@ -181,6 +181,18 @@ impl UnresolvedPlan {
         Ok(draft)
     }
 
+    /// This plan with its changes from the command line merged in, and then edited by `edit`.
+    pub(super) fn edited(&self, edit: impl FnOnce(&mut Table)) -> Self {
+        let mut whole = self.whole.clone();
+        edit(&mut whole.table);
+        Self {
+            files: whole.clone(),
+            changes: Vec::new(),
+            whole,
+            ..self.clone()
+        }
+    }
+
     /// True if a file of the user's, or the command line, says anything about the storage.
     #[must_use]
     pub fn has_own_storage(&self) -> bool {
@@ -280,6 +292,17 @@ pub fn load(plan: &str, backend: &str, sets: &[String]) -> anyhow::Result<(Strin
 
 /// Refuses a change that gives a password to another store or to a command. Results must keep each change, so that they can be repeated.
 fn refuse_password(set: &str) -> anyhow::Result<()> {
+    if has_password(set) {
+        let error = anyhow::anyhow!(
+            "a change to the plan has a password, which its results would keep; let the program read it from an environment variable, or write it in the plan file if it is no secret"
+        );
+        return Err(error).class(ErrorClass::Usage);
+    }
+    Ok(())
+}
+
+/// True if a setting, written as `key=value`, gives a password to another store or to a command.
+pub(crate) fn has_password(set: &str) -> bool {
     let pairs = Vec::from_iter(
         set.split('=')
             .map(|part| part.trim_matches([' ', '"', '\''])),
@@ -288,13 +311,7 @@ fn refuse_password(set: &str) -> anyhow::Result<()> {
     let words = pairs.split([' ', ',', '[', ']', '"', '\'']);
     let words = Vec::from_iter(words.filter(|word| !word.is_empty()).map(str::to_owned));
     let is_for_program = ["system", "command"].iter().any(|key| set.contains(key));
-    if is_for_program && without_passwords(&words) != words {
-        let error = anyhow::anyhow!(
-            "a change to the plan has a password, which its results would keep; let the program read it from an environment variable, or write it in the plan file if it is no secret"
-        );
-        return Err(error).class(ErrorClass::Usage);
-    }
-    Ok(())
+    is_for_program && without_passwords(&words) != words
 }
 
 /// Adds the plan in `source` to the layers, after the plans that it extends.
@@ -370,6 +387,10 @@ fn add_plan_layers(
     layers.push_file(source, table, origin);
     if below.is_some_and(|below| inherited::outdates_question(&below, &layers.table)) {
         layers.table.insert(QUESTION.to_owned(), "".into());
+    }
+    if is_built_in || stored.is_some() {
+        let (name, table) = (plan.to_owned(), layers.table.clone());
+        layers.base = Some(Arc::new(BasePlan { name, table }));
     }
     if stored.is_some() {
         layers.sources = stored;

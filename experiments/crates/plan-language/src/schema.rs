@@ -130,7 +130,7 @@ pub fn file() -> Value {
     );
     keys.insert(
         crate::keys::GOAL.to_owned(),
-        crate::schema::sweep_schema::goals(crate::schema::sweep_schema::figures()),
+        crate::schema::sweep_schema::goals_as_written(),
     );
     keys.insert(
         crate::keys::REPORT.to_owned(),
@@ -329,6 +329,9 @@ fn vary() -> Value {
                 "properties": { "from": seed, "count": seed, "precision": precision, "max": seed },
                 "additionalProperties": false,
             }],
+        }, "choice": {
+            "description": "The alternatives to choose among: a table of named cases, or a list of the axes whose combinations they are.",
+            "type": ["object", "array"],
         } },
         "additionalProperties": {
             "description": "One dimension of the sweep. List values for one setting, or define named cases. Each case is a table of \

@@ -6,6 +6,7 @@ pub(crate) mod backend_axis;
 pub(crate) mod backend_choice;
 mod blame;
 mod check;
+mod mistakes;
 mod name;
 mod seeds;
 pub mod setting;
@@ -13,7 +14,7 @@ mod unusable;
 
 use super::draft::UnresolvedPlan;
 use super::{Plan, to_toml};
-use crate::describe::text;
+use crate::describe::{UserChanges, text};
 use crate::errors::at;
 use crate::figures::{oracle, plot, precision};
 use crate::folder_name::shortened;
@@ -32,8 +33,9 @@ use tidemark_console::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_metrics::sweep as observed;
+use tidemark_metrics::sweep::CLOSED_LOOP_REPORT;
 use tidemark_metrics::sweep::SweepFacts;
-use tidemark_metrics::sweep::effects::CLOSED_LOOP_REPORT;
+use tidemark_metrics::sweep::choice::AXIS as CHOICE;
 use tidemark_metrics::sweep::precision::Precision;
 use toml::{Table, Value as Toml};
 
@@ -61,6 +63,8 @@ pub struct Sweep {
     /// The target width of the confidence intervals, if the plan sets one. The sweep may then add seeds to reach that width, and `seeds`
     /// has only those that it starts with.
     pub precision: Option<Precision>,
+    /// What the user's files and command line have changed.
+    changes: UserChanges,
     /// The plan's keys `vary`, `goal`, `oracle` and `plot`, as written.
     aside: Table,
     /// The settings of `plan` that its cells may resolve differently.
@@ -93,6 +97,12 @@ impl Sweep {
     #[must_use]
     pub fn varies(&self) -> bool {
         self.aside.contains_key(VARY)
+    }
+
+    /// What the user's files and command line have changed, as lines for a summary. With a `cell`, they describe only that one.
+    #[must_use]
+    pub fn changes(&self, cell: Option<&Cell>) -> Vec<String> {
+        self.changes.lines(cell.map(|cell| cell.label.as_str()))
     }
 
     /// The plan's `[[plot]]` tables as TOML, ready to be appended to the text of a plan; empty if there are none.
@@ -244,8 +254,20 @@ impl UnresolvedPlan {
         backend: &str,
         is_asked_for: impl Fn(&str) -> bool,
     ) -> anyhow::Result<Sweep> {
+        let resolved = self.resolve_cells(backend, is_asked_for);
+        resolved.map_err(|error| match error.downcast() {
+            Ok(errors) => self.with_mistakes_aside(errors).into(),
+            Err(error) => error,
+        })
+    }
+
+    /// Like [`Self::cells`], but stops at the first step that finds mistakes.
+    fn resolve_cells(
+        &self,
+        backend: &str,
+        is_asked_for: impl Fn(&str) -> bool,
+    ) -> anyhow::Result<Sweep> {
         let whole = &self.whole;
-        let report = oracle::report(whole).map_err(|errors| whole.locate(errors))?;
         let vary = whole.table.get(VARY);
         // The plan must also be valid without the changes of a cell: it is what the cells have in common.
         let mut base = self.plan(backend).or_else(|errors| {
@@ -254,8 +276,9 @@ impl UnresolvedPlan {
             let common = vary.filter(|vary| axis::replaces_in_all_cells(vary, FAULT));
             common
                 .and_then(|_| self.plan_with_overrides(backend, &[], &[no_faults]).ok())
-                .ok_or(errors)
+                .ok_or_else(|| self.with_hidden_mistakes(backend, errors))
         })?;
+        let report = oracle::report(whole).map_err(|errors| whole.locate(errors))?;
         if self.sets(VARY) {
             // The plan's question is about what the plan itself varies.
             base.question.clear();
@@ -315,6 +338,7 @@ impl UnresolvedPlan {
         let mut sweep = Sweep {
             name: self.name.clone(),
             backend: backend.to_owned(),
+            changes: UserChanges::of(whole, &base),
             plan: base,
             axes: varying_axes,
             seeds,
@@ -385,7 +409,7 @@ impl UnresolvedPlan {
                 let plan_override =
                     self.whole
                         .override_at(&change.written_at, &change.path, change.value.clone());
-                if self.applies_after_command_line(&axis.name, &change.path) {
+                if self.applies_after_command_line(&change.axis, &change.path) {
                     late.push(plan_override);
                 } else {
                     early.push(plan_override);
@@ -469,7 +493,7 @@ fn read_vary(
         let path = root.key(name);
         if name == SEED {
             seeds = read_seeds(&path, value, plan_seed, seed_override)?;
-        } else {
+        } else if name != CHOICE || !value.is_array() {
             axes.extend(Axis::read(&path, name, value)?);
         }
     }
@@ -487,10 +511,13 @@ fn read_vary(
         );
         return Err(PlanError::new(root, reason));
     }
-    match find_contradiction(&axes) {
-        Some(error) => Err(error),
-        None => Ok((axes, seeds.initial)),
+    if let Some(error) = find_contradiction(&axes) {
+        return Err(error);
     }
+    if let Some(Toml::Array(names)) = table.get(CHOICE) {
+        axes = axis::with_choices(axes, &root.key(CHOICE), names)?;
+    }
+    Ok((axes, seeds.initial))
 }
 
 const MAX_CELLS: usize = 256;

@@ -53,6 +53,8 @@ pub struct JudgedComparison {
     results: Vec<StoredResult>,
     /// The name of each cell of the comparison; empty if every result has a single cell.
     cell_names: Vec<String>,
+    /// For each cell of the comparison, its runs in each result.
+    samples: Vec<RunsByCell>,
 }
 
 /// A run or a sweep, reduced to what is compared.
@@ -99,18 +101,18 @@ impl JudgedComparison {
         let is_identical = pairs.all(|pair| pair[0] == pair[1]);
         let names: Vec<_> = common.iter().map(|(name, _)| name.clone()).collect();
         let mut doubts = Vec::new();
-        let cells = common.into_iter().map(|(cell, samples)| {
+        let cells = common.iter().map(|(cell, samples)| {
             let mut title = title(&results);
             if !cell.is_empty() {
                 title = format!("{title} · {cell}");
             }
-            let facts = facts(title, &results, &labels, &about, &samples)?;
-            let mut figures = SweepFigures::new(facts, &samples);
+            let facts = facts(title, &results, &labels, &about, samples)?;
+            let mut figures = SweepFigures::new(facts, samples);
             // `prices` says what a setting costs in return for fresher reads. That has no meaning unless the plans differ only in settings.
             if plans.is_empty() || !plans.keys().all(|path| is_setting(path)) {
                 figures.prices.clear();
             }
-            doubts.push(of_sweep(&figures.figures, &samples));
+            doubts.push(of_sweep(&figures.figures, samples));
             Ok(figures)
         });
         let comparison = Comparison {
@@ -127,6 +129,7 @@ impl JudgedComparison {
             doubts,
             results,
             cell_names: names,
+            samples: common.into_iter().map(|(_, samples)| samples).collect(),
         })
     }
 }
@@ -153,7 +156,7 @@ impl StoredResult {
         let (run, record) = RunFolder::open(path)?;
         let sample = run.sample(&record)?;
         let verdicts = vec![run.blank_verdict(&record)?];
-        // Only a sweep knows its plan's `report`. Its runs are in `runs/` in its folder.
+        // The runs of a sweep are in `runs/` in its folder.
         let place = folder.canonicalize()?;
         let sweep = place.ancestors().nth(2).and_then(SweepFolder::open);
         let oracles = record.oracles.into_iter();
@@ -161,7 +164,8 @@ impl StoredResult {
             advice: FullFiguresAdvice::new(&record.manifest, record.history),
             about: match sweep {
                 Some((_, sweep)) => asked_figures(&sweep),
-                None => oracles.map(|oracle| oracle.metric).collect(),
+                None if record.report.is_empty() => oracles.map(|oracle| oracle.metric).collect(),
+                None => record.report,
             },
             verdicts,
             cells: vec![(String::new(), BTreeMap::from([(record.plan.seed, sample)]))],
@@ -217,10 +221,6 @@ fn figures_to_compare(
         && let Some(first) = results.iter().find(|stored| !stored.about.is_empty())
     {
         names.clone_from(&first.about);
-    }
-    // A comparison shows the usual figures only if none are named. The limits are about to name some, so add the main ones here.
-    if names.is_empty() && !limits.is_empty() {
-        names.extend(HEADLINES.map(str::to_owned));
     }
     let limited = limits.iter().map(RegressionLimit::figure);
     let limited: Vec<_> = limited.filter(|name| !names.contains(name)).collect();
@@ -418,10 +418,6 @@ fn facts(
         report: about.to_vec(),
     })
 }
-
-/// The figures that a comparison shows by default if the user has limited how much some figures may change. Those figures are shown too.
-/// This default applies only if neither the user nor any plan names figures to compare.
-const HEADLINES: [&str; 3] = ["stale", "availability", "latency_get_ok_p99_ms"];
 
 #[cfg(test)]
 mod tests {

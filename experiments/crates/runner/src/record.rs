@@ -93,6 +93,7 @@ impl RunFolder {
             plan: plan.clone(),
             history: HistoryRetention::Kept,
             oracles,
+            report: Vec::new(),
             asked_figures: None,
             is_dev_build: bundle::is_dev_build(),
             manifest,
@@ -220,6 +221,7 @@ fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String)
     Manifest {
         format: FORMAT,
         plan_toml,
+        changes: Vec::new(),
         replay,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: bundle::commit().to_owned(),

@@ -149,6 +149,7 @@ pub fn manifest() -> Manifest {
         format: 1,
         plan_toml: "question = \"How stale do reads get while one replica is cut off?\"\nseed = 7\n\n[cluster]\nnodes = 5\n"
             .to_owned(),
+        changes: Vec::new(),
         replay: "tidemark run quickstart --backend real --seed 7".to_owned(),
         version: "0.1.0".to_owned(),
         commit: "0123456".to_owned(),

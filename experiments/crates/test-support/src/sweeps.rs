@@ -74,7 +74,7 @@ pub fn steady(stale: f64) -> BTreeMap<u64, RunSummary> {
 
 /// A sweep of three choices, each on a calm network and with a partition. The choice `cheap` has stale reads, `fresh` loses availability in
 /// the partition, and `<dear>` does neither but sends the most bytes. Each of `goals` applies to every cell.
-pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
+pub fn choices_with_runs(goals: Vec<Oracle>) -> (SweepFigures, RunsByCell) {
     let axis = |name: &str, cases: &[&str]| Axis {
         name: name.to_owned(),
         cases: cases.iter().map(|case| (*case).to_owned()).collect(),
@@ -121,7 +121,13 @@ pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
         cells,
         ..facts()
     };
-    SweepFigures::new(facts, &samples)
+    (SweepFigures::new(facts, &samples), samples)
+}
+
+/// The figures of [`choices_with_runs`].
+pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
+    let (figures, _) = choices_with_runs(goals);
+    figures
 }
 
 /// The figures of the sweep that [`facts`] and [`samples`] describe.

@@ -27,9 +27,10 @@ use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::RunContext;
 use tidemark_plan_language::{Plan, load};
 use tidemark_real::{Cluster, MembershipTask, runtime, with_cluster};
+use tidemark_report::summary::Verbosity;
 use tidemark_runner::record::simulated::OnlineResults;
 use tidemark_runner::record::{ClusterLock, ClusterRecord, RunFolder, point_latest};
-use tidemark_runner::run::{OutputFormat, stopped_by_ctrlc, summarise};
+use tidemark_runner::run::{OutputFormat, stopped_by_ctrlc, summarise_run};
 use tidemark_store_interface::system::{ForeignNodes, OWN, build};
 
 /// Options of `tidemark cluster up`.
@@ -121,11 +122,11 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     // A cluster that did not start has no figures.
     let verdict = has_started
         .then(|| {
-            summarise(
+            summarise_run(
                 &folder,
                 &record,
                 OnlineResults::default(),
-                OutputFormat::Text,
+                OutputFormat::Text(Verbosity::Brief),
             )
         })
         .transpose();

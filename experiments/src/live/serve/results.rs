@@ -11,6 +11,7 @@ use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use tidemark_report::style::ColourMode;
+use tidemark_report::summary::Verbosity;
 use tidemark_runner::compare::JudgedComparison;
 use tidemark_runner::record::{RunFolder, SweepFolder, results};
 use tidemark_stats::words::{counted, percent};
@@ -162,7 +163,7 @@ pub(super) async fn compare(
         }
         // The list has the newest first, but the older one is the baseline.
         paths.reverse();
-        let text = JudgedComparison::of(&paths, &[], &[]).map(|judged| judged.text(ColourMode::Plain));
+        let text = JudgedComparison::of(&paths, &[], &[]).map(|judged| judged.text(Verbosity::Brief, ColourMode::Plain));
         let body = html! {
             h1 { "Side by side" }
             pre.table tabindex="0" { (text.unwrap_or_else(|error| format!("Their figures cannot be compared: {error:#}"))) }

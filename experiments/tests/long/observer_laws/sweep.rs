@@ -8,9 +8,10 @@ use tidemark_metrics::definition::{Aggregation, FigureDefinition};
 use tidemark_metrics::sweep::doubt::{Bias, Doubts};
 use tidemark_metrics::sweep::{SweepFacts, SweepFigures};
 use tidemark_report::doubts;
-use tidemark_report::preface::PlanSummary;
 use tidemark_report::style::ColourMode;
-use tidemark_report::summary::{self, Verbosity};
+use tidemark_report::summary::Verbosity;
+use tidemark_report::sweep::{PlanSummary, SweepOverview};
+use tidemark_stats::words::SPACE;
 use tidemark_test_support::{figures, sweeps};
 use tidemark_verdict::Outcome;
 
@@ -32,13 +33,18 @@ pub(super) fn check(drawn: &DrawnPlan, first: &SimulatedRun) -> Findings {
         doubts: doubts::of_sweep(&figures.figures, &samples),
         ..PlanSummary::default()
     };
-    let (length, style) = (Verbosity::Screen, ColourMode::Plain);
-    let text = summary::sweep(&figures, &figures::manifest(), &preface, length, style);
+    let overview = SweepOverview {
+        figures: &figures,
+        samples: &samples,
+        preface: &preface,
+        manifest: &figures::manifest(),
+    };
+    let text = overview.outline(Verbosity::Brief).text(ColourMode::Plain);
 
     check_values(&figures, runs, &mut findings);
     for run in runs {
         let own = run.doubts();
-        check_losses(&text, run, &own, &mut findings);
+        check_losses(&text, run, &mut findings);
         for (name, doubt) in own.iter().filter(|(name, _)| figures.has(name)) {
             let of_cell = preface.doubts[0].get(name).map(|doubt| doubt.bias);
             let agrees = |bias| bias == doubt.bias || [bias, doubt.bias].contains(&Bias::EitherWay);
@@ -74,18 +80,15 @@ fn check_values(sweep: &SweepFigures, runs: [&SimulatedRun; 2], findings: &mut F
     }
 }
 
-/// Checks that the summary, whose table has no lost writes, names those that a run proves or suspects.
-fn check_losses(text: &str, run: &SimulatedRun, own: &Doubts, findings: &mut Findings) {
-    let says = |verb| text.contains(&format!("Acknowledged writes {verb} lost"));
+/// Checks that the summary, whose table has no lost writes, names those that a run proves.
+fn check_losses(text: &str, run: &SimulatedRun, findings: &mut Findings) {
     if run.judge(&[at_most(LOST_WRITES, 0.0)]) == [Outcome::Broken] {
-        findings.require(says("were"), "a hidden loss", || text.to_owned());
-    } else if own.contains_key(LOST_WRITES) {
-        let is_named = says("were") || says("may have been");
-        findings.require(is_named, "a hidden doubt about losses", || text.to_owned());
+        let is_named = text.contains(" were lost.") || text.contains(" was lost.");
+        findings.require(is_named, "a hidden loss", || text.to_owned());
     }
 }
 
-/// Checks that the table has the cell's sign for each of a run's doubts, and that no goal is met by a value that is in doubt.
+/// Checks that the table has the cell's sign, or the latency with the timeouts, for each of a run's doubts, and that no goal is met by a value that is in doubt.
 fn check_signs(
     text: &str,
     run: &SimulatedRun,
@@ -98,7 +101,11 @@ fn check_signs(
             continue;
         };
         let label = format!("  {} ", FigureDefinition::named(name).unwrap().about());
-        let sign = of_cell.get(name).unwrap_or(doubt).bias.sign();
+        let shown = of_cell.get(name).unwrap_or(doubt);
+        let sign = match shown.with_timeouts {
+            Some(latency) => &latency.to_string().replace(SPACE, " "),
+            None => shown.bias.sign(),
+        };
         let is_signed = |row: &str| row.starts_with(&label) && row.contains(sign);
         findings.require(text.lines().any(is_signed), "a missing sign", || {
             text.to_owned()

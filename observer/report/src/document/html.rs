@@ -30,7 +30,7 @@ impl Render for Block<'_> {
                 Self::Link { text, path } => p { a href=(path) { (text) } },
                 Self::Command(command) => pre { code { (command) } },
                 Self::Plot(plot) => (embedded(plot, plot.caption())),
-                Self::Problems { verdict, .. } => (verdict.opening()),
+                Self::Problems(verdict) => (verdict.opening()),
                 Self::Claims(verdict) => (verdict.markup()),
                 Self::Html { markup, .. } => (markup),
             }

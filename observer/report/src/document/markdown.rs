@@ -55,7 +55,7 @@ impl Block<'_> {
             Self::Link { text, path } => format!("[{}]({path})", literal(text)),
             Self::Command(command) => format!("```sh\n{command}\n```"),
             Self::Plot(plot) => format!("![{}](plots/{}.svg)", literal(plot.caption()), plot.name),
-            Self::Problems { verdict, .. } => {
+            Self::Problems(verdict) => {
                 let mut problems = verdict.incidents_with_remedies();
                 problems.extend(claims(verdict, |outcome| outcome != Outcome::Held));
                 list(&problems)

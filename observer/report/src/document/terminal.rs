@@ -3,8 +3,7 @@
 use super::{Block, Document, Tone};
 use crate::main_figures::MainFigure;
 use crate::style::{BOLD, ColourMode, DIM, YELLOW, hanging};
-use crate::terminal::{block, claims, incidents, indented, wrapped};
-use tidemark_verdict::{ClaimEntry, Outcome, Verdict};
+use crate::terminal::{block, claims, incidents, indented, open_claims, wrapped};
 
 impl Document<'_> {
     /// The lines of all blocks. An empty line separates the blocks that do not belong together.
@@ -52,11 +51,15 @@ impl Block<'_> {
             Self::Link { text, path } => vec![format!("{text}: {path}")],
             Self::Command(command) => vec![command.clone()],
             Self::Plot(_) => Vec::new(),
-            Self::Problems {
-                verdict,
-                most_lines,
-            } => problems(verdict, *most_lines, style),
-            Self::Claims(verdict) => block(&claims(verdict, |claim| claim.decides, style)),
+            Self::Problems(verdict) => {
+                let mut parts = vec![
+                    incidents(verdict, style),
+                    block(&open_claims(verdict, style)),
+                ];
+                parts.retain(|lines| !lines.is_empty());
+                parts.join(&String::new())
+            }
+            Self::Claims(verdict) => block(&claims(verdict, |_| true, style)),
             Self::Html { substitute, .. } => substitute.lines(style),
         }
     }
@@ -76,20 +79,6 @@ impl Block<'_> {
             Self::Paragraph(Tone::Plain | Tone::Note, _) | Self::List(_) | Self::Link { .. }
         )
     }
-}
-
-/// The lines about a verdict's problems. They first say how the run differed from its plan (incidents). They then list the checks (claims)
-/// that failed or were undecided, worst first. That list is cut off after `most_lines` lines.
-fn problems(verdict: &Verdict, most_lines: usize, style: ColourMode) -> Vec<String> {
-    let is_open = |claim: &ClaimEntry| claim.decides && claim.outcome() != Outcome::Held;
-    let mut open = block(&claims(verdict, is_open, style));
-    if open.len().saturating_sub(1) > most_lines {
-        open.truncate(most_lines);
-        open.push("… the report has the rest".to_owned());
-    }
-    let mut parts = vec![incidents(verdict, style), open];
-    parts.retain(|lines| !lines.is_empty());
-    parts.join(&String::new())
 }
 
 /// The main figures in three columns: the name, the value and what it counts.

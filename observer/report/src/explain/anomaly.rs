@@ -1,7 +1,7 @@
 //! Describes a read that was fractured or was not a causal snapshot, and draws its two keys side by side for the terminal.
 
 use super::wording::named;
-use crate::main_figures::anomaly_cause;
+use crate::causes::anomaly_cause;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_metrics::cause::{AnomalyCause, AnomalyTrace, KeyTrace};

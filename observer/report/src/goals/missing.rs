@@ -16,6 +16,7 @@ use tidemark_metrics::definition::{Aggregation, FigureDefinition, FigureName, Su
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_metrics::sweep::RunSummary;
+use tidemark_metrics::sweep::doubt::LatencyWithTimeouts;
 use tidemark_metrics::sweep::goal::{WorstCase, best_case, pass_without_interval, worst_case};
 use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;
@@ -121,6 +122,30 @@ impl<'a> MissingEvidence<'a> {
             }
             None => f64::INFINITY,
         }
+    }
+
+    /// The percentile of a latency once the operations that timed out count as the slowest. `None` for any other figure, without timeouts,
+    /// and if other missing observations leave the value open.
+    pub(crate) fn with_timeouts(&self) -> Option<LatencyWithTimeouts> {
+        let percentile = self.figure.percentile()?;
+        let is_timeout = |missing: &&MissingObservations| {
+            let waited_ms = shortest(missing, Unit::Milliseconds);
+            !missing.is_unfinished && waited_ms > self.measured.value.unwrap_or(0.0)
+        };
+        let timeouts = total(&Vec::from_iter(self.missing.iter().filter(is_timeout)));
+        let missing = self.count()?;
+        if self.figure.subject() != Subject::Latency || self.gap.is_some() || timeouts == 0 {
+            return None;
+        }
+        if timeouts as f64 > (1.0 - percentile) * (self.measured.count + missing) as f64 {
+            return Some(LatencyWithTimeouts::Timeout);
+        }
+        let worst = self.worst_case(timeouts)?;
+        let value = worst
+            .estimate
+            .value
+            .filter(|_| worst.is_exact && timeouts == missing);
+        value.map(LatencyWithTimeouts::Milliseconds)
     }
 
     /// True if the true figure may be better than its measured `value`.

@@ -1,7 +1,8 @@
 //! The main figures of a run with reads or writes of several keys.
 
 use super::service::{interval, latency_row, share_row};
-use super::{MainFigure, Topic, causes};
+use super::{MainFigure, Topic};
+use crate::causes;
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::measured::{AnomalyFigures, Figures, LEFT_OUT};
 use tidemark_metrics::metric::multi_key::{FRACTURED, PARTIAL, READ_LATENCY, WRITE_LATENCY};

@@ -1,6 +1,7 @@
 //! The main figures that clients see directly: throughput, availability, stale reads, latency, siblings and broken guarantees.
 
-use super::{MainFigure, NONE, Topic, causes};
+use super::{MainFigure, NONE, Topic};
+use crate::causes;
 use crate::latency::{self, notable_failures};
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::definition::FigureName;

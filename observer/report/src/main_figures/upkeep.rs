@@ -18,7 +18,9 @@ pub(super) fn lost_writes(figures: &Figures, doubts: &Doubts) -> Option<MainFigu
         return has_writes.then(|| unknown(Topic::LostWrites, reason));
     }
     let doubt = doubts.get(LOST_WRITES);
-    let value = match doubt.map_or(lost.count, |doubt| losses::at_least(&lost, doubt)) {
+    let value = match doubt.map_or(lost.count, |doubt| {
+        losses::at_least(lost.count, lost.of, doubt)
+    }) {
         0 => NONE.to_owned(),
         lost => count(lost),
     };

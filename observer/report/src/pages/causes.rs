@@ -2,8 +2,8 @@
 
 use super::stale_diagram::diagram;
 use super::tables::wordy;
+use crate::causes::stale_read_cause;
 use crate::explain::StaleReadTrace;
-use crate::main_figures::stale_read_cause;
 use maud::{Markup, html};
 use tidemark_history::Key;
 use tidemark_history::manifest::Manifest;

@@ -1,7 +1,7 @@
 //! The chapter on why operations failed.
 
 use super::tables::wordy;
-use crate::main_figures::failure_reason;
+use crate::causes::failure_reason;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::measured::Figures;

@@ -3,32 +3,19 @@
 use super::{contents, document_with, section};
 use crate::document::{Block, Chapter, Document, Tone, embedded};
 use crate::plot::Plot;
-use crate::preface::PlanSummary;
-use crate::sweep::chapters;
-use crate::sweep::opening::Opening;
+use crate::sweep::{SweepOverview, chapters};
 use maud::{PreEscaped, Render as _, html};
-use tidemark_history::manifest::Manifest;
-use tidemark_metrics::sweep::SweepFigures;
 use tidemark_metrics::sweep::choice::ChoiceTable;
 use tidemark_metrics::sweep::shown::ShownFigures;
 use tidemark_stats::literal::markdown;
 
 /// Renders the report of a sweep as HTML. The first plot is shown at the top of the page, and the others in their chapters.
 #[must_use]
-pub fn sweep_page(
-    figures: &SweepFigures,
-    manifest: &Manifest,
-    preface: &PlanSummary,
-    plots: &[Plot],
-) -> String {
-    let figures = &ShownFigures::new(figures, &preface.doubts);
+pub fn sweep_page(sweep: SweepOverview<'_>, plots: &[Plot]) -> String {
+    let figures = &ShownFigures::new(sweep.figures, &sweep.preface.doubts);
+    let manifest = sweep.manifest;
     let facts = &figures.facts;
-    let chapters = chapters::all(
-        figures,
-        manifest,
-        preface,
-        plots.get(1..).unwrap_or_default(),
-    );
+    let chapters = chapters::all(figures, sweep, plots.get(1..).unwrap_or_default());
     let first_title = chapters.first().map(|chapter| chapter.title);
     let bodies = chapters
         .iter()
@@ -44,7 +31,7 @@ pub fn sweep_page(
             }
         }
         // Notebooks show a report up to the end of its first section.
-        section.verdict.sweep { (Opening::whole(figures, preface).document()) }
+        section.verdict.sweep { (sweep.opening(figures)) }
         @if let Some(first) = plots.first() {
             div.tall[ChoiceTable::of(figures).is_some()] { (embedded(first, first.caption())) }
         }
@@ -56,26 +43,17 @@ pub fn sweep_page(
 
 /// Renders the report of a sweep as Markdown that refers to the plots as files.
 #[must_use]
-pub fn sweep_markdown(
-    figures: &SweepFigures,
-    manifest: &Manifest,
-    preface: &PlanSummary,
-    plots: &[Plot],
-) -> String {
-    let figures = &ShownFigures::new(figures, &preface.doubts);
+pub fn sweep_markdown(sweep: SweepOverview<'_>, plots: &[Plot]) -> String {
+    let figures = &ShownFigures::new(sweep.figures, &sweep.preface.doubts);
+    let manifest = sweep.manifest;
     let facts = &figures.facts;
     let mut opening = Document::default();
     opening.say(Tone::Plain, [&manifest.started_utc]);
     opening.say(Tone::Answer, [&facts.question]);
-    opening.append(Opening::whole(figures, preface).document());
+    opening.append(sweep.opening(figures));
     opening.append(plots.iter().take(1).map(Block::Plot).collect());
 
-    let chapters = chapters::all(
-        figures,
-        manifest,
-        preface,
-        plots.get(1..).unwrap_or_default(),
-    );
+    let chapters = chapters::all(figures, sweep, plots.get(1..).unwrap_or_default());
     let chapters = String::from_iter(chapters.iter().map(Chapter::markdown));
     format!(
         "# {}\n{}{chapters}",

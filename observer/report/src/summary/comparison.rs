@@ -1,15 +1,20 @@
-//! Results side by side, for the terminal: what they share, in what they differ, and how their figures have changed.
+//! The outline of a comparison: in what the results differ, and how their figures have changed.
 
-mod changes;
-
-use crate::findings::DEV_BUILD_WARNING;
-use crate::setup::{Setup, SetupRow};
-use crate::style::ColourMode;
-use crate::terminal::{block, heading, held_claims, incidents, joined, open_claims, warnings};
-use changes::ComparedCell;
+use crate::causes::Harm;
+use crate::document::{Block, Tone};
+use crate::findings::dev_build_warning;
+use crate::latency::failures_beside;
+use crate::outline::findings::{CellRuns, ShownValues, of_damage};
+use crate::outline::{KeptRows, NextStep, Outline, Verbosity};
+use crate::setup::Setup;
+use crate::table::{Cell, Row, Table};
+use crate::uncertainty::{Change, INTERVAL, value_of_runs};
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::sweep::shown::ShownFigures;
-use tidemark_stats::words::counted;
+use tidemark_metrics::sweep::words::denominator;
+use tidemark_metrics::sweep::{Difference, RunsByCell};
+use tidemark_stats::words::{counted, none};
 use tidemark_verdict::Verdict;
 
 /// Everything that the summary of a comparison shows.
@@ -26,10 +31,8 @@ pub struct ComparisonOverview<'a> {
     pub strategy_options: usize,
     /// True if all runs have exactly the same figures.
     pub is_identical: bool,
-    /// The names of the cells that all results have. A single run counts as one cell with an empty name.
-    pub cell_names: &'a [String],
-    /// For each cell in `cell_names`, its figures in all results. They are stored as a sweep that has one cell for each result.
-    pub cells: &'a [ShownFigures<'a>],
+    /// The cells that all results have. A single run counts as one cell.
+    pub cells: &'a [ComparedCell<'a>],
     /// The unplanned events in the results' runs, and whether each limit on a figure's change (`--fail-on`) was kept.
     pub verdict: &'a Verdict,
 }
@@ -45,198 +48,291 @@ pub struct ComparedResult {
     pub folder: String,
     /// The set-up of the first cell that all results have.
     pub setup: Setup,
-    /// True if this result's times were measured on a real clock by a development build of Tidemark.
-    pub has_dev_build_times: bool,
 }
 
-/// Returns the summary of a comparison, with a line break after each line.
-#[must_use]
-pub fn compared(overview: ComparisonOverview<'_>, style: ColourMode) -> String {
-    let first = overview.results.first();
-    let baseline = first.map_or("", |result| &result.label);
-    let title = format!("{} · compared with “{baseline}”", overview.title);
-
-    let mut rows = setup_rows(overview.results);
-    rows.extend(cells_row(overview.cell_names));
-    rows.push(runs_row(overview.results));
-    rows.push(differences_row(
-        overview.differences,
-        overview.strategy_options,
-    ));
-
-    let cells = overview.cell_names.iter().zip(overview.cells);
-    let cells: Vec<_> = cells
-        .map(|(name, figures)| ComparedCell { name, figures })
-        .collect();
-    let mut problems = incidents(overview.verdict, style);
-    for result in overview.results {
-        if result.has_dev_build_times {
-            let warning = format!("“{}”: {DEV_BUILD_WARNING}", result.label);
-            problems.extend(warnings(&[warning], style));
-        }
-    }
-    let mut sameness = Vec::new();
-    if overview.is_identical {
-        sameness.push("  All figures are exactly the same.".to_owned());
-    } else {
-        problems.extend(warnings(changes::doubt(&cells).as_slice(), style));
-    }
-
-    // These lines are never wrapped, so that the folders can be copied.
-    let folders = overview.results.iter().map(|result| {
-        if result.folder.ends_with(&result.label) {
-            format!("result  {}", result.folder)
-        } else {
-            format!("result  {}  ({})", result.folder, result.label)
-        }
-    });
-    joined([
-        vec![heading(&title, style)],
-        Vec::from_iter(rows.iter().flat_map(|row| row.terminal_lines(style))),
-        problems,
-        block(&open_claims(overview.verdict, style)),
-        sameness,
-        changes::table(&cells, style),
-        changes::legend(&cells, style),
-        block(&held_claims(overview.verdict, style)),
-        folders.collect(),
-    ])
+/// One cell that all results have.
+pub struct ComparedCell<'a> {
+    /// The cell's name. Empty if the results have only one.
+    pub name: &'a str,
+    /// The cell's figures in the form of a sweep, in which each result takes the place of a cell.
+    pub figures: ShownFigures<'a>,
+    /// The cell's runs in each result.
+    pub samples: &'a RunsByCell,
 }
 
-/// Merges the descriptions of the results' set-ups (store, load, faults and so on). A line that all results share appears once. Every other
-/// line is prefixed with the label of its result.
-fn setup_rows(results: &[ComparedResult]) -> Vec<SetupRow> {
-    let setups: Vec<_> = results.iter().map(|result| result.setup.rows()).collect();
-    // If one set-up is unknown, nothing is known to be shared.
-    if setups.iter().any(Vec::is_empty) {
-        return Vec::new();
+/// One row of the table: a figure of one cell in one result, beside that of the first result.
+#[derive(Clone, Copy)]
+struct ComparedFigure<'a> {
+    figure: FigureDefinition<'a>,
+    cell: &'a ComparedCell<'a>,
+    result: usize,
+}
+
+impl<'a> ComparisonOverview<'a> {
+    /// The summary of the comparison.
+    #[must_use]
+    pub fn outline(self, verbosity: Verbosity) -> Outline<'a> {
+        let first = &self.results[0];
+        let mut outline = Outline::of_verdict(self.verdict);
+        outline.question = format!("{} · compared with “{}”", self.title, first.label);
+        let mut runs = Vec::from_iter(self.results.iter().map(|result| result.runs.as_str()));
+        runs.dedup();
+        outline.runs = runs.join(" → ");
+        let setups = Vec::from_iter(self.results.iter().map(|result| &result.setup));
+        outline.setup = Setup::shared(&setups).brief(&self.changed_keys());
+
+        let shown = self.shown_figures();
+        let all = self.rows(&shown);
+        let ranks = all.iter().map(|row| {
+            let of_figure = |figure| row.badness().filter(|_| row.figure == figure);
+            shown.iter().copied().map(of_figure).collect()
+        });
+        let kept = KeptRows::of(&Vec::from_iter(ranks), verbosity.most_rows(MAX_ROWS));
+        outline.legend.extend(kept.remark());
+        let rows = kept.among(all);
+        self.add_table(&mut outline, &rows, &shown);
+        self.add_findings(&mut outline, &rows, &shown);
+
+        for result in self.results {
+            let warning = dev_build_warning(result.setup.has_dev_build_times, &shown);
+            outline
+                .cautions
+                .extend(warning.map(|warning| format!("“{}”: {warning}", result.label)));
+            let label = if result.folder.ends_with(&result.label) {
+                String::new()
+            } else {
+                format!("  ({})", result.label)
+            };
+            outline
+                .next_steps
+                .push(NextStep::new("result", format!("{}{label}", result.folder)));
+            if verbosity == Verbosity::Whole {
+                outline.appendix.say(Tone::Answer, [&result.label]);
+                outline.appendix.add(Block::Setup(result.setup.rows()));
+            }
+        }
+        if verbosity == Verbosity::Whole {
+            outline.appendix.add(Block::Claims(self.verdict));
+        }
+        outline
     }
 
-    // The fullest set-up has the labels in their proper order.
-    let mut labels = Vec::new();
-    let fullest = setups.iter().max_by_key(|rows| rows.len());
-    for row in fullest.into_iter().chain(&setups).flatten() {
-        if !labels.contains(&row.label) {
-            labels.push(row.label);
+    /// The figures that the plan or the user has named, or else the usual ones.
+    fn shown_figures(self) -> Vec<FigureDefinition<'a>> {
+        let mut shown = Vec::new();
+        for cell in self.cells {
+            for figure in cell
+                .figures
+                .facts
+                .asked()
+                .into_iter()
+                .chain(cell.figures.leading())
+            {
+                if !shown.contains(&figure) {
+                    shown.push(figure);
+                }
+            }
         }
+        shown
     }
-    let merged = |label| {
-        let lines_of = |rows: &Vec<SetupRow>| match rows.iter().find(|row| row.label == label) {
-            Some(row) => row.lines.clone(),
-            None => vec!["none".to_owned()],
+
+    fn rows(self, shown: &[FigureDefinition<'a>]) -> Vec<ComparedFigure<'a>> {
+        let mut rows = Vec::new();
+        for figure in shown.iter().copied() {
+            for cell in self.cells {
+                rows.extend((1..self.results.len()).map(|result| ComparedFigure {
+                    figure,
+                    cell,
+                    result,
+                }));
+            }
+        }
+        rows
+    }
+
+    /// Adds a table with these `rows`. If there are several cells or more than two results, each figure has a group of rows.
+    fn add_table(
+        self,
+        outline: &mut Outline<'_>,
+        rows: &[ComparedFigure<'a>],
+        shown: &[FigureDefinition<'_>],
+    ) {
+        let second = match self.results {
+            [_, second] => &second.label,
+            _ => "value",
         };
-        let all: Vec<_> = setups.iter().map(lines_of).collect();
-        let lines = merged_lines(results, &all);
-        SetupRow { label, lines }
-    };
-    labels.into_iter().map(merged).collect()
-}
-
-/// Merges what the results say about one part of their set-up, such as the faults. `all` holds each result's lines for that part.
-fn merged_lines(results: &[ComparedResult], all: &[Vec<String>]) -> Vec<String> {
-    let is_shared = |line: &&String| all.iter().all(|lines| lines.contains(line));
-    let mut merged = Vec::new();
-    for (result, lines) in results.iter().zip(all) {
-        let own = lines.iter().filter(|line| !is_shared(line));
-        merged.extend(own.map(|line| format!("“{}”: {line}", result.label)));
+        let mut values = ShownValues::default();
+        let mut table = Table::new(["", &self.results[0].label, second, "change", INTERVAL], []);
+        for group in rows.chunk_by(|one, other| one.figure == other.figure) {
+            let figure = group[0].figure.about();
+            let mut row = |name: &str, row: &ComparedFigure<'a>| {
+                Row::named(name, row.entries(shown, &mut values))
+            };
+            if self.name_of(&group[0]).is_empty() {
+                table.rows.push(row(&figure, &group[0]));
+            } else {
+                table.add_group(
+                    &figure,
+                    group.iter().map(|one| row(&self.name_of(one), one)),
+                );
+            }
+        }
+        let mut cells = table.rows.iter().flat_map(|row| &row.cells);
+        if cells.any(|cell| !cell.mark.is_empty()) {
+            outline
+                .legend
+                .push("▲ ▼: a significant rise or fall".to_owned());
+        }
+        outline.legend.extend(values.legend());
+        outline.tables.push(table);
     }
-    if merged.len() > MAX_OWN_LINES {
-        merged.truncate(1);
-        merged.push("the other results differ from that, as listed below".to_owned());
-    }
-    merged.extend(all.iter().take(1).flatten().filter(is_shared).cloned());
-    merged
-}
 
-/// Returns the summary's row that says how many cells the compared sweeps share, and which cell the rows above describe. `None` unless
-/// sweeps are compared.
-fn cells_row(names: &[String]) -> Option<SetupRow> {
-    let first = names.first().filter(|name| !name.is_empty())?;
-    let cells = counted(names.len() as u64, "cells");
-    Some(SetupRow {
-        label: "sweep",
-        lines: vec![format!(
-            "{cells} in common; the lines above describe “{first}”"
-        )],
-    })
-}
+    fn add_findings(
+        self,
+        outline: &mut Outline<'_>,
+        rows: &[ComparedFigure<'a>],
+        shown: &[FigureDefinition<'_>],
+    ) {
+        let mut labels = Vec::new();
+        for cell in self.cells {
+            for (result, ComparedResult { label, .. }) in self.results.iter().enumerate() {
+                let label = if cell.name.is_empty() {
+                    label.clone()
+                } else {
+                    format!("{label} · {}", cell.name)
+                };
+                labels.push((label, cell, result));
+            }
+        }
+        let runs = Vec::from_iter(labels.iter().map(|(label, cell, result)| CellRuns {
+            label,
+            runs: &cell.samples[*result],
+            doubts: cell.figures.doubts_of(*result),
+        }));
+        if self.is_identical {
+            outline
+                .findings
+                .push("All figures are exactly the same.".to_owned());
+        }
 
-fn runs_row(results: &[ComparedResult]) -> SetupRow {
-    let lines = if results.windows(2).all(|pair| pair[0].runs == pair[1].runs) {
-        Vec::from_iter(results.first().map(|result| result.runs.clone()))
-    } else {
-        let own = |result: &ComparedResult| format!("“{}”: {}", result.label, result.runs);
-        results.iter().map(own).collect()
-    };
-    SetupRow {
-        label: "runs",
-        lines,
-    }
-}
+        // Explain the worse side of each harm's largest significant change.
+        for harm in [Harm::StaleReads, Harm::Failures] {
+            let related = rows
+                .iter()
+                .filter(|row| Harm::behind(&row.figure) == Some(harm));
+            let changed = related.filter_map(|row| {
+                Some((row, row.difference().filter(|found| found.is_detected())?))
+            });
+            let Some((row, _)) =
+                changed.max_by(|(_, one), (_, other)| one.factor().total_cmp(&other.factor()))
+            else {
+                continue;
+            };
+            let worse = if row.badness() > Some(0.0) {
+                row.result
+            } else {
+                0
+            };
+            let place = labels
+                .iter()
+                .position(|(_, cell, result)| cell.name == row.cell.name && *result == worse);
+            outline
+                .findings
+                .extend(place.and_then(|place| runs[place].causes(harm, shown)));
+        }
+        outline.findings.extend(of_damage(&runs));
 
-/// A line for each key in which the plans differ, with its value in every plan.
-fn differences_row(
-    differences: &BTreeMap<String, Vec<Option<String>>>,
-    strategy_options: usize,
-) -> SetupRow {
-    let line = |(key, values): (&String, &Vec<Option<String>>)| {
-        let values = values.iter();
-        let values = values.map(|value| value.clone().unwrap_or_else(|| "not set".to_owned()));
-        format!("{key}: {}", Vec::from_iter(values).join(" → "))
-    };
-    let mut lines: Vec<_> = differences.iter().map(line).collect();
-    if strategy_options > 0 {
-        let options = counted(strategy_options as u64, "options");
-        lines.push(format!(
-            "and {options} that only one `kind` has; --json lists them"
-        ));
-    }
-    if lines.is_empty() {
-        lines.push("nothing: the plans are the same".to_owned());
-    }
-    SetupRow {
-        label: "changed",
-        lines,
-    }
-}
-
-/// The most lines that may differ between results in one row of the experiment's description, such as the row on faults. If more differ,
-/// only the first of them is shown, with a remark that the other results differ.
-const MAX_OWN_LINES: usize = 6;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn result(label: &str, store: &str, repair: &str) -> ComparedResult {
-        ComparedResult {
-            label: label.to_owned(),
-            setup: Setup {
-                store: vec![store.to_owned()],
-                repair: (!repair.is_empty()).then(|| vec![repair.to_owned()]),
-                load: vec!["500 operations a second".to_owned()],
-                ..Setup::default()
-            },
-            ..ComparedResult::default()
+        let has_single_runs =
+            |row: &ComparedFigure<'_>| row.cell.figures.runs.iter().any(|runs| *runs <= 1);
+        let is_untested = |row: &ComparedFigure<'_>| {
+            row.difference()
+                .is_some_and(|found| Change::of(found).interval().is_none())
+        };
+        if !self.is_identical
+            && rows
+                .iter()
+                .any(|row| has_single_runs(row) && is_untested(row))
+        {
+            outline.cautions.push(ONE_SEED.to_owned());
         }
     }
 
-    /// If this fails, the set-up of one result passes for that of both.
-    #[test]
-    fn only_what_the_results_share_stands_without_a_label() {
-        let mut results = [result("a", "R = 1", ""), result("b", "R = 2", "hints")];
-        let rows = setup_rows(&results);
-        let rows: Vec<_> = (rows.iter())
-            .map(|row| format!("{} {}", row.label, row.lines.join(" | ")))
-            .collect();
-        let expected = [
-            "store “a”: R = 1 | “b”: R = 2",
-            "repair “a”: none | “b”: hints",
-            "load 500 operations a second",
-            "faults none",
-        ];
-        assert_eq!(rows, expected);
-        results[1].setup = Setup::default();
-        assert_eq!(setup_rows(&results), []);
+    /// What tells a row from the others of its figure: its cell, and its result if there are more than two.
+    fn name_of(self, row: &ComparedFigure<'_>) -> String {
+        let result = (self.results.len() > 2).then_some(self.results[row.result].label.as_str());
+        let names = [row.cell.name].into_iter().chain(result);
+        Vec::from_iter(names.filter(|name| !name.is_empty())).join(" · ")
+    }
+
+    /// A line for each key in which the plans differ, with its value in every plan.
+    fn changed_keys(self) -> Vec<String> {
+        let line = |(key, values): (&String, &Vec<Option<String>>)| {
+            let values = values
+                .iter()
+                .map(|value| value.as_deref().unwrap_or("not set"));
+            format!("{key}: {}", Vec::from_iter(values).join(" → "))
+        };
+        let mut lines = Vec::from_iter(self.differences.iter().map(line));
+        if self.strategy_options > 0 {
+            let options = counted(self.strategy_options as u64, "options");
+            lines.push(format!(
+                "and {options} that only one `kind` has; --json lists them"
+            ));
+        }
+        if lines.is_empty() {
+            return vec!["the plans are the same".to_owned()];
+        }
+        vec![format!("changed: {}", lines.join("; "))]
     }
 }
+
+impl<'a> ComparedFigure<'a> {
+    /// How the figure differs from that of the first result. `None` if either has no value, or a doubt could reverse it.
+    fn difference(self) -> Option<&'a Difference> {
+        self.cell
+            .figures
+            .difference(self.result, 0, self.figure.name)
+    }
+
+    /// How much worse the figure has become, as a factor above 1. It is negative for an improvement.
+    fn badness(self) -> Option<f64> {
+        let found = self.difference()?;
+        Some(self.figure.badness(found.difference.value?).signum() * found.factor())
+    }
+
+    /// The two values, the change with its mark, and the interval of that change.
+    fn entries(self, shown: &[FigureDefinition<'_>], values: &mut ShownValues<'a>) -> [Cell; 4] {
+        let figures = &self.cell.figures;
+        let name = self.figure.name;
+        let [before, after] = [0, self.result].map(|result| {
+            let found = figures.figure(result, name);
+            let text = found.map_or_else(none, |found| value_of_runs(found) + &denominator(found));
+            Cell {
+                remark: failures_beside(figures, result, &self.figure, shown),
+                ..Cell::from(values.show(self.figure, figures.doubt(result, name), text))
+            }
+        });
+        let Some(found) = self.difference() else {
+            let value_in = |result| figures.figure(result, name)?.value;
+            let reason = match value_in(0).and(value_in(self.result)) {
+                Some(_) => "a value is in doubt",
+                None => "a result has no value",
+            };
+            return [before, after, none().into(), reason.to_owned().into()];
+        };
+        let change = Change::of(found);
+        let size = Cell {
+            mark: if found.is_detected() {
+                found.arrow()
+            } else {
+                ""
+            },
+            ..Cell::from(change.size())
+        };
+        let interval = change.interval().unwrap_or_else(|| "not tested".to_owned());
+        [before, after, size, interval.into()]
+    }
+}
+
+const MAX_ROWS: usize = 12;
+const ONE_SEED: &str = "With one seed, a change that is not tested may be chance. To test it, run each plan with --seeds 10.";

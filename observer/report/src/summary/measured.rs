@@ -56,7 +56,6 @@ pub fn measured(overview: MeasurementOverview<'_>, style: ColourMode) -> String 
         head,
         Vec::from_iter(setup.iter().flat_map(|row| row.terminal_lines(style))),
         problems,
-        block(&open_claims(overview.verdict, style)),
     ];
     if let Some(servers) = servers {
         blocks.extend([
@@ -81,6 +80,7 @@ pub fn measured(overview: MeasurementOverview<'_>, style: ColourMode) -> String 
             format!("report  {}/report.html", overview.folder),
             format!("repeat  {}", overview.replay),
         ],
+        block(&open_claims(overview.verdict, style)),
     ]);
     joined(blocks)
 }
@@ -267,9 +267,9 @@ mod tests {
         visibility(&figures).replace(SPACE, " ")
     }
 
-    /// If this fails, a reader meets figures before the doubts about them, or a server's message breaks the layout.
+    /// If this fails, the verdict scrolls away, or a server's message breaks the layout.
     #[test]
-    fn the_setup_comes_first_then_the_problems_then_the_tables() {
+    fn the_setup_comes_first_and_the_verdict_last() {
         let primary = Server {
             address: "db1:6379".to_owned(),
             name: "db1:6379".to_owned(),
@@ -298,11 +298,11 @@ mod tests {
         let parts = [
             "How long?",
             "  store    Redis 7.0\n  primary  db1:6379\n  replicas db2:6379\n",
-            "To decide it, measure again",
             "No wait after a write",
             "  replica  ",
             "  latency  ",
             "report  results/1/report.html",
+            "To decide it, measure again",
         ];
         let places = parts.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}")));
         assert!(places.is_sorted(), "{places:?} in {text}");

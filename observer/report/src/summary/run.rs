@@ -1,232 +1,361 @@
-//! The summary of a single run for the terminal.
+//! The outline of a single run.
 
+use crate::causes::Harm;
 use crate::document::{Block, Document, Tone};
-use crate::doubts::in_phase;
-use crate::findings;
-use crate::overview::{Additions, RunOverview};
+use crate::main_figures::main_figures_of_run;
+use crate::outline::findings::{CellRuns, ShownValues, badness, of_damage};
+use crate::outline::{KeptRows, NextStep, Outline, Verbosity};
+use crate::overview::RunOverview;
 use crate::pages::{nodes, sites};
-use crate::style::ColourMode;
-use crate::table::{Table, table};
-use crate::terminal::{block, heading, joined, wrapped};
-use tidemark_metrics::measured::{Figures, PhaseFigures};
-use tidemark_metrics::sweep::doubt::{Doubts, with_sign};
-use tidemark_stats::words::{milliseconds, none, number, seconds, share};
+use crate::table::{Row, Table};
+use crate::{doubts, findings, losses, theory};
+use std::collections::BTreeMap;
+use tidemark_metrics::definition::{FigureDefinition, FigureName, Unit};
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::measured::PhaseFigures;
+use tidemark_metrics::metric::multi_key::{FRACTURED, NON_SNAPSHOT};
+use tidemark_metrics::sweep::words::{denominator, label, value};
+use tidemark_metrics::sweep::{RunSummary, estimate};
+use tidemark_stats::words::{count, none};
 
-/// Whether a run is over. A cluster that is still running has figures, but no report yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RunState {
-    Ended,
-    Running,
+/// What was asked of a run, beyond the goals and oracles that its figures have.
+#[derive(Clone, Copy)]
+pub struct RunQuestion<'a> {
+    /// The names in the plan's `report`.
+    pub report: &'a [String],
+    /// The text of the run's `histograms.hlog`. Without it, figures that only a histogram has are missing.
+    pub histograms: &'a str,
+    /// False for a cluster that is still running, which has figures, but no report yet.
+    pub has_report: bool,
+    /// How much the summary shows.
+    pub verbosity: Verbosity,
 }
 
-/// Returns the summary, with a line break after each line. `appendix` is formatted text that follows the tables, such as the goals that
-/// were met.
-#[must_use]
-pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: ColourMode) -> String {
-    let figures = run.figures;
-    let title = format!(
-        "{} · {} · seed {}",
-        figures.run.plan,
-        findings::backend(figures),
-        figures.run.seed
-    );
-    let mut head = vec![heading(&title, style)];
-    if !run.question.is_empty() {
-        head.extend(wrapped(run.question, MAX_QUESTION_LINES));
-    }
+impl<'a> RunOverview<'a> {
+    /// The summary of the run.
+    #[must_use]
+    pub fn outline(self, asked: RunQuestion<'_>) -> Outline<'a> {
+        let figures = self.figures;
+        let summary = doubts::summary(figures, asked.histograms, 1.0).unwrap_or_default();
+        let runs = BTreeMap::from([(figures.run.seed, summary)]);
+        let shown = self.shown_figures(asked, &runs);
+        let mut outline = Outline::of_verdict(self.verdict);
+        outline.question = match self.question {
+            "" => figures.run.plan.clone(),
+            question => question.to_owned(),
+        };
+        outline.runs = format!("{}, seed {}", findings::backend(figures), figures.run.seed);
+        outline.setup = self.setup.brief(&self.manifest.changes);
+        outline.cautions.clone_from(&self.setup.warnings);
+        self.add_tables(&mut outline, &shown, &runs, asked);
 
-    let mut tables = of_phases(figures, run.doubts, run.setup.is_closed_loop);
-    tables.append(of_sites(figures, run.doubts));
-    tables.append(of_nodes(figures));
-    let mut opening = run.document(Additions {
-        after_figures: tables,
-        ..Additions::default()
-    });
-    if run.verdict.claims().is_empty() && figures.share("stale").count > 0 {
-        opening.say(Tone::Note, [NOTHING_REQUIRED]);
-    }
-    joined([
-        head,
-        opening.lines(style),
-        block(appendix),
-        next_steps(run, state),
-    ])
-}
-
-/// A table that leaves `rest` further rows to the report.
-fn cut_table(table: Table, rest: usize) -> Document<'static> {
-    let remarks = Vec::from_iter((rest > 0).then(|| format!("… and {rest} more in the report")));
-    Document::from_iter([Block::Table(table), Block::TableRemarks(remarks)])
-}
-
-/// The table of phases, and of the spans that the plan has named. Empty if the whole run is one phase.
-fn of_phases(figures: &Figures, doubts: &Doubts, is_closed_loop: bool) -> Document<'static> {
-    let all: Vec<_> = figures.phases.iter().chain(&figures.windows).collect();
-    if all.len() <= 1 {
-        return Document::default();
-    }
-    let (shown, rest) = all.split_at(all.len().min(MAX_PHASES));
-    // In these runs, the throughput is a result. It takes the place of a column that the phases' names mostly repeat.
-    let shows_throughput = is_closed_loop || !figures.member_changes.is_empty();
-    let heads = [
-        "phase",
-        "from",
-        "to",
-        if shows_throughput { "ops/s" } else { "fault" },
-        "availability",
-        "stale reads",
-        "read latency p99",
-    ];
-    let rows = shown
-        .iter()
-        .map(|phase| phase_cells(figures, doubts, phase, shows_throughput));
-    cut_table(table(heads, rows), rest.len())
-}
-
-fn phase_cells(
-    figures: &Figures,
-    doubts: &Doubts,
-    phase: &PhaseFigures,
-    shows_throughput: bool,
-) -> [String; 7] {
-    let reads = figures.spread(&phase.figure("latency_get_ok_mean_ms"));
-    // Between its first start and its last end, an interrupted phase gives way to others.
-    let label = match figures.interrupted_phases.get(&phase.name) {
-        Some(length_s) => format!("{} ({} in all)", phase.label(), seconds(*length_s)),
-        // A span that the plan has named overlaps the phases, whose rows include its operations.
-        None if figures.windows.contains(phase) => {
-            format!("{} (also counted above)", phase.label())
+        let run = CellRuns {
+            label: "",
+            runs: &runs,
+            doubts: self.doubts,
+        };
+        for harm in [Harm::StaleReads, Harm::Failures] {
+            outline.findings.extend(run.causes(harm, &shown));
         }
-        None => phase.label(),
-    };
-    let signed = |metric, value| with_sign(in_phase(doubts, metric, &phase.name), value);
-    [
-        label,
-        seconds(phase.from_s),
-        seconds(phase.until_s),
-        if shows_throughput {
-            signed(
-                "served_load",
-                figures
-                    .number(&phase.figure("served_load"))
-                    .map_or_else(none, number),
-            )
+        outline.findings.extend(of_damage(&[run]));
+        outline
+            .findings
+            .extend(losses::sentences(&figures.loss_episodes));
+        outline.findings.extend(findings::duplicates(figures));
+
+        outline.appendix = theory::section(&figures.oracles, usize::MAX);
+        if asked.has_report {
+            outline
+                .next_steps
+                .push(NextStep::report(&self.manifest.folder));
+        }
+        if asked.verbosity == Verbosity::Whole {
+            outline.appendix.append(self.details());
+            outline
+                .next_steps
+                .push(NextStep::new("replay", &self.manifest.replay));
+        }
+        outline
+            .next_steps
+            .extend(self.explanations(run.needs_causes(Harm::StaleReads, &shown)));
+        outline
+    }
+
+    /// The figures of `report` and of the goals, or else the main ones that the run has.
+    fn shown_figures<'b>(
+        self,
+        asked: RunQuestion<'b>,
+        runs: &BTreeMap<u64, RunSummary>,
+    ) -> Vec<FigureDefinition<'b>>
+    where
+        'a: 'b,
+    {
+        let goals = self
+            .figures
+            .oracles
+            .iter()
+            .filter(|checked| checked.oracle.goal);
+        let mut names = Vec::from_iter(asked.report.iter().map(String::as_str));
+        names.extend(goals.map(|checked| checked.oracle.metric.as_str()));
+        if names.is_empty() || asked.verbosity == Verbosity::Whole {
+            let is_measured = |name: &&str| measured(name, runs).is_some();
+            names.extend(MAIN_FIGURES.into_iter().filter(is_measured));
+            names.extend(LATENCIES.into_iter().find(is_measured));
+        }
+        let mut figures = Vec::new();
+        for figure in names.into_iter().filter_map(FigureDefinition::named) {
+            if !figures.contains(&figure) {
+                figures.push(figure);
+            }
+        }
+        figures
+    }
+
+    /// Adds a table with the `shown` figures of each phase and site, and one with the figures that have only one value.
+    fn add_tables(
+        self,
+        outline: &mut Outline<'_>,
+        shown: &[FigureDefinition<'_>],
+        runs: &BTreeMap<u64, RunSummary>,
+        asked: RunQuestion<'_>,
+    ) {
+        let scopes = self.scopes();
+        let is_reported =
+            |figure: &FigureDefinition<'_>| asked.report.iter().any(|name| name == figure.name);
+        let has_goal = |figure: &FigureDefinition<'_>| {
+            let mut oracles = self.figures.oracles.iter();
+            oracles.any(|checked| checked.oracle.goal && checked.oracle.metric == figure.name)
+        };
+
+        // A goal on one phase is easier to understand beside the other phases. Its own value stands in the verdict.
+        let mut columns: Vec<String> = Vec::new();
+        let mut singles = Vec::new();
+        for figure in shown {
+            let name = FigureName::parse(figure.name);
+            let name = if is_reported(figure) {
+                name
+            } else {
+                name.without_phase()
+            };
+            let name = name.to_string();
+            let has_parts = scopes.iter().any(|scope| scope.figure(&name).is_some());
+            if has_parts && !columns.contains(&name) {
+                columns.push(name);
+            } else if !has_parts && (is_reported(figure) || !has_goal(figure)) {
+                singles.push(*figure);
+            }
+        }
+
+        let names_of =
+            |scope: &Scope<'_>| Vec::from_iter(columns.iter().map(|name| scope.figure(name)));
+        let mut rows = Vec::from_iter(
+            scopes
+                .iter()
+                .map(|scope| (scope.label.as_str(), names_of(scope))),
+        );
+        rows.retain(|(_, names)| names.iter().any(Option::is_some));
+        let badness_of = |name: &Option<String>| {
+            let name = name.as_deref()?;
+            let value = measured(name, runs)?.value?;
+            Some(badness(
+                &FigureDefinition::named(name)?,
+                self.doubts.get(name),
+                value,
+            ))
+        };
+        let ranks = rows
+            .iter()
+            .map(|(_, names)| names.iter().map(badness_of).collect());
+        let kept = KeptRows::of(&Vec::from_iter(ranks), asked.verbosity.most_rows(MAX_ROWS));
+        let mut rows = kept.among(rows);
+        rows.push(("whole run", columns.iter().cloned().map(Some).collect()));
+
+        let mut values = ShownValues::default();
+        if !columns.is_empty() {
+            let heads = columns
+                .iter()
+                .filter_map(|name| FigureDefinition::named(name));
+            let mut table = Table::new(
+                [String::new()]
+                    .into_iter()
+                    .chain(heads.map(|figure| figure.about())),
+                [],
+            );
+            for (label, names) in &rows {
+                let texts = names.iter().map(|name| {
+                    match name.as_deref().and_then(FigureDefinition::named) {
+                        Some(figure) => self.text_of(figure, runs, &mut values),
+                        None => String::new(),
+                    }
+                });
+                table.rows.push(Row::named(label, texts));
+            }
+            outline.tables.push(table);
+        }
+        if !singles.is_empty() {
+            let mut table = Table::new(["", "whole run"], []);
+            for figure in &singles {
+                table.rows.push(Row::named(
+                    &figure.about(),
+                    [self.text_of(*figure, runs, &mut values)],
+                ));
+            }
+            outline.tables.push(table);
+        }
+        outline.legend.extend(kept.remark());
+        outline.legend.extend(values.legend());
+        for figure in shown
+            .iter()
+            .filter(|figure| is_reported(figure) && measured(figure.name, runs).is_none())
+        {
+            let reason = self
+                .figures
+                .missing(figure.name)
+                .map_or_else(String::new, |reason| format!(": {reason}"));
+            outline.legend.push(format!(
+                "The run has no value for {}{reason}.",
+                label(figure)
+            ));
+        }
+        outline.cautions.extend(findings::dev_build_warning(
+            self.setup.has_dev_build_times,
+            shown,
+        ));
+    }
+
+    /// The text of one value in a table.
+    fn text_of<'b>(
+        self,
+        figure: FigureDefinition<'b>,
+        runs: &BTreeMap<u64, RunSummary>,
+        values: &mut ShownValues<'b>,
+    ) -> String
+    where
+        'a: 'b,
+    {
+        let Some(found) = measured(figure.name, runs) else {
+            return none();
+        };
+        let doubt = self.doubts.get(figure.name);
+        let found = doubt.map_or_else(|| found.clone(), |doubt| doubt.shown(&found));
+        let text = match found.value {
+            // With only a few observations, a percentage would suggest a precision that is not there.
+            Some(share)
+                if figure.unit == Unit::Share && found.count > 0 && figure.is_thin(found.count) =>
+            {
+                let events = (share * found.count as f64).round() as u64;
+                format!("{} of {}", count(events), count(found.count))
+            }
+            Some(_) | None => value(&found) + &denominator(&found),
+        };
+        values.show(figure, doubt, text)
+    }
+
+    /// The parts of the run that get a row: its phases if it has several, the spans that its plan names, and its sites and groups.
+    fn scopes(self) -> Vec<Scope<'a>> {
+        let figures = self.figures;
+        let phases = figures.phases.iter().filter(|_| figures.phases.len() > 1);
+        let of_phase = |phase: &'a PhaseFigures| Scope {
+            label: phase.label(),
+            site: None,
+            phase: Some(&phase.name),
+        };
+        let of_site = |site| Scope {
+            label: format!("clients in {site}"),
+            site: Some(site),
+            phase: None,
+        };
+        let spans = phases.chain(&figures.windows).map(of_phase);
+        spans
+            .chain(sites::names(figures).into_iter().map(of_site))
+            .collect()
+    }
+
+    /// What `--verbose` adds.
+    fn details(self) -> Document<'a> {
+        let figures = self.figures;
+        let main_figures = main_figures_of_run(figures, self.doubts, self.setup.is_closed_loop);
+        let mut document = Document::from_iter([
+            Block::Setup(self.setup.rows()),
+            Block::MainFigures(main_figures),
+        ]);
+        let requests = figures.nodes_of_other_store();
+        if !requests.is_empty() {
+            document.add(Block::Table(nodes::requests(&requests)));
+        }
+        document.say(Tone::Plain, sites::remote(figures));
+        document.say(Tone::Problem, findings::holes(figures));
+        document.say(Tone::Note, findings::notes(figures));
+        document.say(Tone::Note, self.notes);
+        document.add(Block::Claims(self.verdict));
+        document
+    }
+
+    /// Commands that explain a stale read, if `shows_staleness`, and a fractured read. Each read has the most frequent cause.
+    fn explanations(self, shows_staleness: bool) -> Vec<NextStep> {
+        let causes = self.figures.causes.known().filter(|_| shows_staleness);
+        let mut reads = Vec::from_iter(causes.and_then(|causes| causes.typical_read()));
+        let mut anomalies =
+            (self.figures.multi_key.iter()).flat_map(|multi_key| &multi_key.anomalies);
+        let anomaly = anomalies.find_map(|anomaly| anomaly.causes.first());
+        reads.extend(anomaly.map(|cause| cause.example.missed.read));
+        reads.dedup();
+        let step = |read| NextStep::new("explain", self.manifest.why(read));
+        reads.into_iter().map(step).collect()
+    }
+}
+
+/// A part of a run: one phase, or the clients of one site or group.
+struct Scope<'a> {
+    label: String,
+    site: Option<&'a str>,
+    phase: Option<&'a str>,
+}
+
+impl Scope<'_> {
+    /// The name of the figure called `name` within this part. `None` if it is not computed for such parts, or is already limited to one.
+    fn figure(&self, name: &str) -> Option<String> {
+        let whole = FigureDefinition::named(name)?;
+        let has_part = if self.phase.is_some() {
+            whole.has_phases()
         } else {
-            if phase.fault { "yes" } else { "no" }.to_owned()
-        },
-        signed(
-            "availability",
-            share(&figures.share(&phase.figure("availability"))),
-        ),
-        signed("stale", share(&figures.share(&phase.figure("stale")))),
-        signed(
-            "latency_get_ok_p99_ms",
-            reads.map_or_else(none, |reads| milliseconds(reads.p99)),
-        ),
-    ]
+            whole.has_sites() && whole.phase().is_none()
+        };
+        let name = FigureName::parse(name);
+        let part = FigureName {
+            site: self.site.or(name.site),
+            phase: self.phase,
+            ..name
+        };
+        has_part.then(|| part.to_string())
+    }
 }
 
-/// The table of sites. Empty unless the run has several sites.
-fn of_sites(figures: &Figures, doubts: &Doubts) -> Document<'static> {
-    let all = sites::names(figures);
-    if all.is_empty() {
-        return Document::default();
-    }
-    let (shown, rest) = all.split_at(all.len().min(MAX_SITES));
-    let mut document = cut_table(sites::of_phase(figures, doubts, shown, None), rest.len());
-    document.add(Block::TableRemarks(Vec::from_iter(sites::remote(figures))));
-    document
+/// The figure with this name in the only run; `None` if it has no value.
+fn measured(name: &str, runs: &BTreeMap<u64, RunSummary>) -> Option<Estimate> {
+    let figure = FigureDefinition::named(name)?;
+    // The run's own value is the one in `summary.csv`. Only a percentile of several phases must come from the histograms.
+    let pooled = estimate(&figure, runs);
+    let (own, _) = runs.values().next()?.value(&figure);
+    Some(Estimate {
+        value: Some(own.or(pooled.value)?),
+        ..pooled
+    })
 }
 
-/// The table of an external store's nodes. If there are many, it shows those with the most failed requests.
-fn of_nodes(figures: &Figures) -> Document<'static> {
-    let mut all = figures.nodes_of_other_store();
-    if all.is_empty() {
-        return Document::default();
-    }
-    if all.len() > MAX_NODES {
-        all.sort_by_key(|node| std::cmp::Reverse(node.failed()));
-    }
-    let (shown, rest) = all.split_at(all.len().min(MAX_NODES));
-    cut_table(nodes::requests(shown), rest.len())
-}
-
-/// The lines that tell the user what to do next: the report's path, the command that repeats the run, and commands that explain a stale
-/// read and a fractured read. Each of these reads is an example of the most frequent cause. The lines are never wrapped, so that they can
-/// be copied.
-fn next_steps(run: RunOverview<'_>, state: RunState) -> Vec<String> {
-    let manifest = run.manifest;
-    let mut lines = Vec::new();
-    if state == RunState::Ended {
-        lines.push(format!("report  {}/report.html", manifest.folder));
-    }
-    lines.push(format!("replay  {}", manifest.replay));
-    let causes = run.figures.causes.known();
-    let most_frequent = causes.and_then(|causes| causes.rows.iter().max_by_key(|row| row.reads));
-    if let Some(read) = most_frequent.and_then(|row| row.witnesses.first()) {
-        lines.push(format!("explain {}", manifest.why(*read)));
-    }
-    let mut anomalies = run
-        .figures
-        .multi_key
-        .iter()
-        .flat_map(|multi_key| &multi_key.anomalies);
-    if let Some(cause) = anomalies.find_map(|anomaly| anomaly.causes.first()) {
-        let line = format!("explain {}", manifest.why(cause.example.missed.read));
-        if !lines.contains(&line) {
-            lines.push(line);
-        }
-    }
-    lines
-}
-
-/// The note that tells the user why a run with stale reads does not count as failed: its plan sets no goal.
-const NOTHING_REQUIRED: &str =
-    "The plan sets no goal, so no figure counts as an error. To set one, add --goal 'stale <= 1%'.";
-const MAX_QUESTION_LINES: usize = 3;
-const MAX_PHASES: usize = 8;
-const MAX_SITES: usize = 8;
-const MAX_NODES: usize = 12;
+/// What a summary shows if the plan asks for nothing, with the first of [`LATENCIES`] that the run has.
+const MAIN_FIGURES: [&str; 4] = [FRACTURED, NON_SNAPSHOT, "stale", "availability"];
+const LATENCIES: [&str; 2] = ["latency_get_ok_p99_ms", "latency_put_ok_p99_ms"];
+const MAX_ROWS: usize = 8;
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::style::COLUMNS;
+    use crate::style::{COLUMNS, ColourMode};
     use crate::testing::text;
     use tidemark_metrics::measured::MaybeMeasured;
     use tidemark_test_support::figures as sample;
 
-    /// The summary of these figures, after a check of its size.
-    fn check(figures: &Figures) -> String {
-        let manifest = sample::manifest();
-        let text = text(figures, "How stale?", &manifest, ColourMode::Plain);
-        assert!(text.lines().count() <= 50, "{text}");
-        for line in text.lines() {
-            assert!(line.chars().count() <= COLUMNS, "{line:?}");
-        }
-        text
-    }
-
-    /// If this fails, a reader meets figures before the doubts about them, or trusts latencies that the machine caused.
-    #[test]
-    fn the_setup_comes_first_then_the_problems_then_the_figures() {
-        let mut figures = sample::figures();
-        figures.values.push(sample::late(1.05, 322.0));
-        let text = check(&figures).replace('\n', " ");
-        let parts = [
-            "How stale?",
-            "  faults ",
-            "This machine did not keep up: 10% of the messages were at least 1.1 ms late. Run again on an idle machine",
-            "  availability ",
-            "  stale reads ",
-            "  phase ",
-            "  after the end of “n3 is cut off” ",
-            "results/quickstart/20260301T120000Z-7/report.html",
-        ];
-        let places = parts.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}")));
-        assert!(places.is_sorted(), "{places:?} in {text}");
-    }
-
+    /// If this fails, a run with many faults or long names scrolls its answer off the screen.
     #[test]
     fn it_keeps_its_size_whatever_the_run() {
         let mut figures = sample::figures();
@@ -238,13 +367,21 @@ mod tests {
         for fault in &mut figures.faults {
             fault.vacuous = MaybeMeasured::Known(true);
         }
-        assert!(check(&figures).contains("… and 25 more in the report"));
-        figures.phases.clear();
-        figures.latency.clear();
-        figures.freshness.t_visibility.clear();
-        check(&figures);
+        let text = text(
+            &figures,
+            "How stale?",
+            &sample::manifest(),
+            ColourMode::Plain,
+        );
+        assert!(text.lines().count() <= 30, "{text}");
+        assert!(
+            text.lines().all(|line| line.chars().count() <= COLUMNS),
+            "{text}"
+        );
+        assert!(text.contains("--verbose shows 25 more rows"), "{text}");
     }
 
+    /// If this fails, a log file gets escape codes, or a terminal gets no colours.
     #[test]
     fn colour_comes_only_when_asked_for() {
         let figures = sample::figures();

@@ -1,15 +1,13 @@
 //! The chapters of a sweep's report, which follow its opening.
 
-use super::{choices, legend, prediction, values};
+use super::{SweepOverview, legend, prediction, values};
+use crate::causes::Harm;
 use crate::document::{Block, Chapter, Document, Tone};
 use crate::plot::{Plot, ReportSection};
-use crate::preface::PlanSummary;
 use crate::table::{Row, Table, table};
 use crate::theory;
-use tidemark_history::manifest::Manifest;
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::sweep::effects::main_figures;
 use tidemark_metrics::sweep::shown::ShownFigures;
 use tidemark_metrics::sweep::words::{cell, denominator, said, spread, value};
 use tidemark_metrics::sweep::{Difference, SweepFigures};
@@ -18,8 +16,7 @@ use tidemark_stats::words::{none, number};
 /// Builds all chapters of a sweep's report, and puts each of `plots` into the chapter where it belongs.
 pub(crate) fn all<'a>(
     figures: &ShownFigures<'_>,
-    manifest: &Manifest,
-    preface: &'a PlanSummary,
+    sweep: SweepOverview<'a>,
     plots: &'a [Plot],
 ) -> Vec<Chapter<'a>> {
     let with_plots = |section, body| {
@@ -28,26 +25,30 @@ pub(crate) fn all<'a>(
         document.append(body);
         document
     };
-    let main = main_figures(figures);
+    let mut main = figures
+        .choices()
+        .map_or_else(|| figures.leading(), |choices| choices.columns());
+    for figure in figures.facts.asked_with_goals() {
+        if !main.contains(&figure) && figures.has(figure.name) {
+            main.push(figure);
+        }
+    }
     let mut others = figures.facts.metrics();
     others.retain(|figure| figures.shows(figure) && !main.contains(figure));
     let mut other_figures = all_cells(figures, &others);
     other_figures.say(Tone::Note, [ALL_FIGURES]);
-    let choices = figures
-        .choices()
-        .map(|choices| choices::chapter(figures, &choices));
 
     vec![
-        Chapter::new("Choices", choices.unwrap_or_default()),
         Chapter::new(
             "Claims",
-            Document::from_iter([Block::Claims(&preface.verdict)]),
+            Document::from_iter([Block::Claims(&sweep.preface.verdict)]),
         ),
         Chapter::new("Theory", theory::chapter(&figures.oracles)),
         Chapter::new(
             "Results",
             with_plots(ReportSection::Results, all_cells(figures, &main)),
         ),
+        Chapter::new("Causes", causes(sweep)),
         Chapter::new("Effects", effects(figures, &main)),
         Chapter::new(
             "Prediction",
@@ -60,7 +61,7 @@ pub(crate) fn all<'a>(
         ),
         Chapter::new("Other figures", other_figures),
         Chapter::new("Cost of freshness", prices(figures)),
-        Chapter::of_replay("Reproduce this sweep", manifest),
+        Chapter::of_replay("Reproduce this sweep", sweep.manifest),
     ]
 }
 
@@ -85,6 +86,27 @@ pub(crate) fn all_cells(
     let mut notes = legend::of_intervals(figures, shown);
     notes.extend(values::legend(figures, 0..figures.runs.len(), shown));
     document.say(Tone::Note, [notes.join(" "), legend::of_meanings(shown)]);
+    document
+}
+
+/// For each cell with stale reads, failures or lost writes: their main causes, and the command that explains one of the reads.
+fn causes(sweep: SweepOverview<'_>) -> Document<'static> {
+    let mut document = Document::default();
+    for index in 0..sweep.figures.facts.cells.len() {
+        let cell = sweep.cell(index);
+        let harms = [Harm::StaleReads, Harm::Failures, Harm::LostWrites].into_iter();
+        let sentences = Vec::from_iter(harms.filter_map(|harm| harm.causes(cell.runs).sentence()));
+        if sentences.is_empty() {
+            continue;
+        }
+        if !cell.label.is_empty() {
+            document.add(Block::Heading(cell.label.to_owned()));
+        }
+        document.add(Block::List(sentences));
+        if let Some(Some(example)) = sweep.preface.examples.get(index) {
+            document.add(Block::Command(example.text.clone()));
+        }
+    }
     document
 }
 

@@ -22,7 +22,7 @@ pub(super) fn chapter(figures: &SweepFigures) -> Document<'static> {
 }
 
 /// A table of predicted and measured values for each group of cells. Empty without a prediction.
-pub(crate) fn tables(figures: &SweepFigures) -> Document<'static> {
+pub(super) fn tables(figures: &SweepFigures) -> Document<'static> {
     let seed = match figures.facts.seeds[..] {
         [first, _, ..] => format!(" with seed {first}"),
         _ => String::new(),
@@ -78,7 +78,7 @@ pub(super) fn errors(figures: &SweepFigures) -> Option<Table> {
 }
 
 /// A sentence for each assumption of the model that the plan breaks. Each can explain why a prediction is off.
-pub(crate) fn broken_assumptions(figures: &SweepFigures) -> Vec<String> {
+pub(super) fn broken_assumptions(figures: &SweepFigures) -> Vec<String> {
     let sentence = |BrokenAssumption { supposed, by }: &BrokenAssumption| {
         format!("The model assumes that {supposed}, but {by}.")
     };

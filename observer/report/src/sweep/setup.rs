@@ -1,41 +1,40 @@
 //! Describes the set-up of a sweep: the settings of its first configuration, which of them the sweep varies, and what each named case
 //! changes. A *case* is one value of a varied setting, and a *cell* is one combination of cases.
 
-use crate::preface::PlanSummary;
-use crate::setup::{Setup, SetupRow};
+use super::PlanSummary;
+use crate::setup::{Setup, SetupRow, VARIED};
 use tidemark_metrics::sweep::SweepFigures;
 use tidemark_metrics::sweep::words::{backend, case_name};
 use tidemark_stats::words::{count, counted};
 
 /// A named variant of the plan in a sweep (a *case*), and how its set-up differs from that of the sweep's first cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CaseChanges {
-    pub(crate) name: String,
-    pub(crate) changes: Vec<String>,
-}
-
-impl CaseChanges {
-    /// Joins the differences from the baseline's set-up into one line.
-    pub(crate) fn text(&self) -> String {
-        self.changes.join("; ")
-    }
+struct CaseChanges {
+    name: String,
+    changes: Vec<String>,
 }
 
 /// Returns the rows that describe a sweep's set-up. They show the first cell whose plan is known, and mark each setting that other cells
-/// vary. A last row says how many runs there were.
+/// vary. Further rows say how many runs there were, and what each named case changes.
 pub(crate) fn rows(figures: &SweepFigures, preface: &PlanSummary) -> Vec<SetupRow> {
     let cells = figures.facts.cells.iter();
     let known: Vec<_> = cells
         .zip(&preface.setups)
-        .filter(|(_, setup)| is_known(setup))
+        .filter(|(_, setup)| setup.is_known())
         .collect();
     let mut rows = Vec::new();
     let mut runs = runs(figures, preface);
+    if figures.facts.cells.len() > 1 {
+        runs += &format!(
+            " in each of {} cells",
+            count(figures.facts.cells.len() as u64)
+        );
+    }
     if let Some((cell, first)) = known.first() {
         let all: Vec<&Setup> = known.iter().map(|(_, setup)| *setup).collect();
         rows = with_marks(first, &all).rows();
         if all.iter().any(|other| other != first) {
-            if preface.setups.first().is_some_and(is_known) {
+            if preface.setups.first().is_some_and(Setup::is_known) {
                 runs += "; the lines above describe the first (baseline)";
             } else {
                 runs += &format!("; the lines above describe “{}”", cell.label);
@@ -46,16 +45,20 @@ pub(crate) fn rows(figures: &SweepFigures, preface: &PlanSummary) -> Vec<SetupRo
         label: "runs",
         lines: vec![runs],
     });
+    let cases = cases(figures, preface).into_iter();
+    let lines = cases.map(|case| format!("“{}”: {}", case.name, case.changes.join("; ")));
+    rows.push(SetupRow::without_empty_lines("cases", lines.collect()));
+    rows.retain(|row| !row.lines.is_empty());
     rows
 }
 
 /// For each case of the sweep, how its set-up differs from the baseline's. A case is left out if its name already says that, as
 /// `loss = 0.1` does, or if the set-up shows no difference.
-pub(crate) fn cases(figures: &SweepFigures, preface: &PlanSummary) -> Vec<CaseChanges> {
+fn cases(figures: &SweepFigures, preface: &PlanSummary) -> Vec<CaseChanges> {
     let facts = &figures.facts;
     // A predicted cell has no plan, so the baseline is the first cell that has one.
     let mut described = facts.cells.iter().zip(&preface.setups);
-    let Some((first_cell, baseline)) = described.find(|(_, setup)| is_known(setup)) else {
+    let Some((first_cell, baseline)) = described.find(|(_, setup)| setup.is_known()) else {
         return Vec::new();
     };
     let mut cases = Vec::new();
@@ -66,7 +69,7 @@ pub(crate) fn cases(figures: &SweepFigures, preface: &PlanSummary) -> Vec<CaseCh
             alone[index] = case;
             let cell = facts.cells.iter().position(|cell| cell.cases == alone);
             let setup = cell.and_then(|cell| preface.setups.get(cell));
-            if let Some(setup) = setup.filter(|setup| is_known(setup) && !is_one_setting(&name)) {
+            if let Some(setup) = setup.filter(|setup| setup.is_known() && !is_one_setting(&name)) {
                 cases.push(CaseChanges {
                     name,
                     changes: changes(baseline, setup),
@@ -83,31 +86,27 @@ fn is_one_setting(name: &str) -> bool {
     matches!(name.split(' ').collect::<Vec<_>>()[..], [_, "=", _])
 }
 
-fn is_known(setup: &Setup) -> bool {
-    *setup != Setup::default()
-}
-
-/// How many runs there were, such as "24 cells × 5 seeds, simulated".
-fn runs(figures: &SweepFigures, preface: &PlanSummary) -> String {
-    let cells = figures.facts.cells.len() as u64;
+/// The back-end and the number of seeds, such as "simulated, 5 seeds".
+pub(super) fn runs(figures: &SweepFigures, preface: &PlanSummary) -> String {
     let fewest = figures.runs.iter().copied().min().unwrap_or(0);
     let most = figures.runs.iter().copied().max().unwrap_or(0);
     let planned = figures.facts.seeds.len() as u64;
-    let mut text = match (preface.is_adaptive, fewest == most) {
-        (true, false) => format!("{} to {} seeds", count(fewest), count(most)),
-        (true, true) => counted(most, "seeds"),
-        (false, _) => counted(planned, "seeds"),
-    };
-    if cells > 1 {
-        text = format!("{} cells × {text}", count(cells));
-    }
-    text += &format!(", {}", backend(&figures.facts));
     let complete: u64 = figures.runs.iter().sum();
-    if !preface.is_adaptive && complete < cells * planned {
-        let all = count(cells * planned);
-        text += &format!("; only {} of {all} runs are complete", count(complete));
-    }
-    text
+    let all = planned * figures.facts.cells.len() as u64;
+    let seeds = match preface.precision {
+        Some(_) if fewest < most => format!("{} to {} seeds", count(fewest), count(most)),
+        Some(_) => counted(most, "seeds"),
+        None if complete < all => {
+            format!(
+                "only {} of {} runs are complete, with {}",
+                count(complete),
+                count(all),
+                counted(planned, "seeds")
+            )
+        }
+        None => counted(planned, "seeds"),
+    };
+    format!("{}, {seeds}", backend(&figures.facts))
 }
 
 /// Returns a copy of the set-up `first`, in which each phrase that is missing from some set-up in `all` is marked as varying.
@@ -183,7 +182,6 @@ const LOAD: Part = |setup| &setup.load;
 const WORKLOAD: Part = |setup| &setup.workload;
 const NETWORK: Part = |setup| &setup.network;
 const FAULTS: Part = |setup| &setup.faults;
-const VARIED: &str = " (varied)";
 
 #[cfg(test)]
 mod tests {
@@ -224,16 +222,11 @@ mod tests {
             [
                 "5 nodes, W = 1 (varied), vector clocks",
                 "none (varied)",
-                "4 cells × 3 seeds, simulated; the lines above describe the first (baseline)"
+                "simulated, 3 seeds in each of 4 cells; the lines above describe the first (baseline)",
+                "“clustered”: W = 2",
+                "“<crashes>”: n1 crashes"
             ]
         );
-    }
-
-    #[test]
-    fn a_case_is_described_by_what_it_changes() {
-        let cases = cases(&sweeps::figures(), &preface());
-        let changes: Vec<_> = cases.iter().map(|case| case.changes.concat()).collect();
-        assert_eq!(changes, ["W = 2", "n1 crashes"]);
     }
 
     /// If this fails, a sweep that was cut short looks complete, or the set-up of one cell is shown as that of another.
@@ -244,8 +237,7 @@ mod tests {
         figures.runs[0] = 0;
         preface.setups[0] = Setup::default();
         let lines = lines(&figures, &preface);
-        let expected =
-            "only 9 of 12 runs are complete; the lines above describe “spread · <crashes>”";
+        let expected = "only 9 of 12 runs are complete, with 3 seeds in each of 4 cells; the lines above describe “spread · <crashes>”";
         assert!(lines[2].ends_with(expected), "{lines:?}");
     }
 

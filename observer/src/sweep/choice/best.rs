@@ -1,24 +1,50 @@
 //! Finds the best of several choices under the first condition: by read latency, by write latency, and by bytes.
+//!
+//! Later conditions have faults, in which a choice saves time and bytes by failing.
 
 use super::{BETWEEN_SITES, COST, ChoiceTable, listed};
 use crate::catalog::{READ_LATENCY, WRITE_LATENCY};
 use crate::definition::FigureDefinition;
-use crate::estimate::Estimate;
-use crate::sweep::doubt::with_sign;
+use crate::oracle::Verdict;
+use crate::sweep::RunsByCell;
+use crate::sweep::contrast::Contrast;
+use crate::sweep::doubt::as_judged;
 use crate::sweep::words::{label, value};
 
-/// The choice with the lowest value of a figure.
-struct BestChoice<'a> {
-    choice: usize,
-    found: &'a Estimate,
-    /// The other alternatives that may be as good as the best one, because the runs do not show them to be worse.
-    rivals: Vec<usize>,
-}
-
 impl<'a> ChoiceTable<'a> {
-    /// Returns the two figures by which the alternatives are ranked: a read latency and a write latency. Each is the table's first column
-    /// of that kind, or the median if the table has no such column.
-    pub(super) fn latencies(&self) -> Vec<FigureDefinition<'a>> {
+    /// Sentences that name the fastest and the cheapest of the choices that meet all goals, or of all choices if there are no goals. Empty
+    /// unless there are several to choose from. `samples` are the runs of the sweep's cells.
+    #[must_use]
+    pub fn ranking(&self, samples: &RunsByCell) -> Vec<String> {
+        let (candidates, whom) = match self.standings() {
+            standings if standings.is_empty() => {
+                (Vec::from_iter(0..self.names.len()), "the choices")
+            }
+            _ => (
+                self.with_verdict(Verdict::Holds),
+                "the choices that meet all goals",
+            ),
+        };
+        let sentence = |figure| self.best(&candidates, &figure, samples);
+        let mut sentences = Vec::from_iter(self.ranking_figures().into_iter().filter_map(sentence));
+        let is_self_evident = candidates.len() == self.names.len() && self.conditions.len() == 1;
+        if !sentences.is_empty() && !is_self_evident {
+            sentences.insert(0, format!("Of {whom}{}:", self.conditions[0].aside()));
+        }
+        sentences
+    }
+
+    /// The names of choices in quotes, joined as in a sentence.
+    #[must_use]
+    pub fn quoted(&self, choices: &[usize]) -> String {
+        let names = choices
+            .iter()
+            .map(|choice| format!("“{}”", self.names[*choice]));
+        listed(&names.collect::<Vec<_>>())
+    }
+
+    /// A read latency, a write latency, and the bytes. A latency is the first column of that kind, or else the median.
+    fn ranking_figures(&self) -> Vec<FigureDefinition<'a>> {
         let columns = self.columns();
         let first = |(stem, median): (&str, &'static str)| {
             let column = columns.iter().find(|figure| figure.stem() == stem);
@@ -28,87 +54,67 @@ impl<'a> ChoiceTable<'a> {
             (READ_LATENCY, "latency_get_ok_p50_ms"),
             (WRITE_LATENCY, "latency_put_ok_p50_ms"),
         ];
-        kinds.into_iter().filter_map(first).collect()
+        let bytes = [COST, BETWEEN_SITES].map(FigureDefinition::named);
+        Vec::from_iter(kinds.map(first).into_iter().chain(bytes).flatten())
     }
 
-    /// Sentences that name the choices in `among` with the fastest reads and with the fastest writes.
-    pub(super) fn fastest(&self, among: &[usize]) -> Vec<String> {
-        let sentences = self.latencies().into_iter().filter_map(|figure| {
-            let best = self.best(among, figure.name)?;
-            Some(self.sentence(&best, &format!("has the lowest {}", label(&figure))))
-        });
-        sentences.collect()
-    }
+    /// A sentence that names the `candidates` with the lowest value of a figure. `None` if all are equal, or if any has no value, since that
+    /// one might be the best.
+    fn best(
+        &self,
+        candidates: &[usize],
+        figure: &FigureDefinition<'_>,
+        samples: &RunsByCell,
+    ) -> Option<String> {
+        let baseline = &self.conditions[0];
+        let estimate = |choice: usize| self.estimate(choice, baseline, figure.name);
+        let with_value = |choice: &usize| Some((*choice, estimate(*choice)?.value?));
+        let values: Vec<_> = candidates.iter().map(with_value).collect::<Option<_>>()?;
+        let (best, _) = values
+            .into_iter()
+            .min_by(|(_, one), (_, other)| one.total_cmp(other))?;
 
-    /// Sentences that name the choices in `among` that send the fewest bytes, in total and between sites.
-    pub(super) fn cheapest(&self, among: &[usize]) -> Vec<String> {
-        let kinds = [
-            (
-                COST,
-                "is the cheapest: it sends the fewest bytes per operation",
-            ),
-            (
-                BETWEEN_SITES,
-                "sends the fewest bytes between sites per operation",
-            ),
-        ];
-        let sentence = |(metric, words)| Some(self.sentence(&self.best(among, metric)?, words));
-        kinds.into_iter().filter_map(sentence).collect()
-    }
-
-    /// The choice in `among` with the lowest value of `metric`. `None` if any of them has no value, since that one might be the best.
-    fn best(&self, among: &[usize], metric: &str) -> Option<BestChoice<'a>> {
-        let of = |choice: &usize| {
-            Some((
-                *choice,
-                self.estimate(*choice, &self.conditions[0], metric)?,
-            ))
+        // Values that read the same are a tie, and not a lead.
+        let text = |choice: usize| {
+            let doubt = self.doubt(choice, baseline, figure.name);
+            estimate(choice).map(|found| as_judged(doubt, value(found)))
         };
-        let mut ranked: Vec<_> = among.iter().map(of).collect::<Option<_>>()?;
-        let number = |found: &Estimate| found.value.unwrap_or_default();
-        ranked.sort_by(|(_, left), (_, right)| number(left).total_cmp(&number(right)));
-        let (&(choice, found), others) = ranked.split_first()?;
-        // Without intervals, only equal values are rivals, and the report says that it has one seed.
-        let high = found.high.unwrap_or(number(found));
-        let rivals = others
+        let (leaders, mut rivals): (Vec<_>, Vec<_>) = candidates
             .iter()
-            .filter(|(_, rival)| rival.low.unwrap_or(number(rival)) <= high);
-        Some(BestChoice {
-            choice,
-            found,
-            rivals: rivals.map(|(choice, _)| *choice).collect(),
-        })
-    }
-
-    /// The names of choices in quotes, joined as in a sentence.
-    pub(super) fn quoted(&self, choices: &[usize]) -> String {
-        let names = choices
-            .iter()
-            .map(|choice| format!("“{}”", self.names[*choice]));
-        listed(&names.collect::<Vec<_>>())
-    }
-
-    /// Returns a clause that warns if the best alternative is not clearly ahead, such as "; its lead over “x” may be chance". Otherwise
-    /// returns an empty string.
-    fn unclear_lead(&self, best: &BestChoice<'_>) -> String {
-        match best.rivals.len() {
-            0 => String::new(),
-            1..=MAX_RIVALS => format!(
-                "; its lead over {} may be chance",
-                self.quoted(&best.rivals)
-            ),
-            many => format!("; its lead over {many} others may be chance"),
+            .partition(|choice| text(**choice) == text(best));
+        if rivals.is_empty() {
+            return None;
         }
-    }
 
-    /// A sentence about the best choice: its name, then `words`, its value, and any doubt about its lead.
-    fn sentence(&self, best: &BestChoice<'_>, words: &str) -> String {
-        let name = self.quoted(&[best.choice]);
-        let doubt = self.doubt(best.choice, &self.conditions[0], &best.found.metric);
-        let value = with_sign(doubt, value(best.found));
-        format!("{name} {words} ({value}){}.", self.unclear_lead(best))
+        // This is the comparison that `differences.csv` has, so the seeds that both choices ran with cancel out.
+        let may_be_as_good = |rival: &usize| {
+            let [rival, best] = [*rival, best].map(|choice| samples.get(baseline.cell(choice)));
+            let lead = rival.zip(best).and_then(|(rival, best)| {
+                let (difference, ..) = Contrast::new([vec![rival], vec![best]], false).of(figure);
+                difference.low
+            });
+            lead.is_some_and(|lowest| lowest <= 0.0)
+        };
+        rivals.retain(may_be_as_good);
+        let doubt = match rivals.len() {
+            0 => String::new(),
+            1..=MAX_RIVALS => format!("; the lead over {} may be chance", self.quoted(&rivals)),
+            many => format!("; the lead over {many} others may be chance"),
+        };
+        let verb = if leaders.len() == 1 { "has" } else { "have" };
+        let least = if figure.counts_bytes() {
+            "fewest"
+        } else {
+            "lowest"
+        };
+        Some(format!(
+            "{} {verb} the {least} {} ({}){doubt}.",
+            self.quoted(&leaders),
+            label(figure),
+            text(best)?
+        ))
     }
 }
 
-/// How many close competitors of the best alternative a sentence may name. If there are more, it gives only their number.
+/// How many close competitors of the best choice a sentence may name. If there are more, it gives only their number.
 const MAX_RIVALS: usize = 2;

@@ -6,7 +6,7 @@ use crate::keys::{GOAL, ORACLE, REPORT};
 use crate::schema::sweep_schema::{goals, oracles as schema};
 use crate::schema::validation;
 use crate::source::layers::Layers;
-use crate::source::short_forms;
+use crate::source::{figure_names, short_forms};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -68,7 +68,10 @@ fn listed(
     } else {
         schema(any_name)
     };
-    let mut oracles: Vec<Oracle> = checked(draft, list, &schema)?;
+    let Some(written) = draft.table.get(list) else {
+        return Ok(Vec::new());
+    };
+    let mut oracles: Vec<Oracle> = checked_value(list, &spelt_out(list, written)?, &schema)?;
     for oracle in &mut oracles {
         oracle.goal = list == GOAL;
         oracle.metric = name(&oracle.metric);
@@ -79,7 +82,10 @@ fn listed(
             let path = root.index(position);
             let expectation = match FigureDefinition::named(&oracle.metric) {
                 Some(metric) => expectation(&path, oracle, &metric),
-                None => Some(no_metric(path.key("metric"), &oracle.metric)),
+                None => Some(
+                    mirrored(&path, oracle)
+                        .unwrap_or_else(|| no_metric(path.key("metric"), &oracle.metric)),
+                ),
             };
             let is_of_every_cell = oracle.goal && oracle.cell.is_none();
             let cell = cell(&path, oracle, cells).filter(|_| !is_of_every_cell);
@@ -90,6 +96,46 @@ fn listed(
         .collect();
     if errors.is_empty() {
         Ok(oracles)
+    } else {
+        Err(errors)
+    }
+}
+
+/// Rewrites the short forms in the list `goal` or `oracle` as tables with numbers: a goal as `--goal` takes it, and a bound with its unit.
+fn spelt_out(list: &str, written: &Toml) -> Result<Toml, Vec<PlanError>> {
+    let root = Path::default().key(list);
+    let mut elements = match written {
+        Toml::Array(elements) => elements.clone(),
+        Toml::String(_) if list == GOAL => vec![written.clone()],
+        _ => return Ok(written.clone()),
+    };
+    let mut errors = Vec::new();
+    for (position, element) in elements.iter_mut().enumerate() {
+        let path = root.index(position);
+        match element {
+            Toml::String(text) if list == GOAL => match text.parse::<short_forms::Goal>() {
+                Ok(goal) => *element = goal.table(),
+                Err(reason) => errors.push(PlanError::new(path, reason)),
+            },
+            Toml::Table(table) => {
+                let metric = table.get("metric").and_then(Toml::as_str).map(name);
+                for key in ["at_least", "at_most", "value"] {
+                    if let (Some(metric), Some(Toml::String(text))) = (&metric, table.get(key)) {
+                        match short_forms::bound(text, metric) {
+                            Ok(number) => table[key] = number.into(),
+                            Err(_) if FigureDefinition::named(metric).is_none() => {
+                                errors.push(no_metric(path.key("metric"), metric))
+                            }
+                            Err(reason) => errors.push(PlanError::new(path.key(key), reason)),
+                        }
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    if errors.is_empty() {
+        Ok(elements.into())
     } else {
         Err(errors)
     }
@@ -157,9 +203,18 @@ pub(crate) fn checked<T: DeserializeOwned + Default>(
     key: &str,
     schema: &Value,
 ) -> Result<T, Vec<PlanError>> {
-    let Some(value) = draft.table.get(key) else {
-        return Ok(T::default());
-    };
+    match draft.table.get(key) {
+        Some(value) => checked_value(key, value, schema),
+        None => Ok(T::default()),
+    }
+}
+
+/// Reads the `value` of a top-level `key`, after checking it against `schema`.
+fn checked_value<T: DeserializeOwned>(
+    key: &str,
+    value: &Toml,
+    schema: &Value,
+) -> Result<T, Vec<PlanError>> {
     let unreadable = |error: serde_json::Error| {
         vec![PlanError::new(Path::default().key(key), error.to_string())]
     };
@@ -170,6 +225,17 @@ pub(crate) fn checked<T: DeserializeOwned + Default>(
         return Err(errors);
     }
     serde_json::from_value(value).map_err(unreadable)
+}
+
+/// The error for a goal on an unknown figure, if the figures that resemble it count the opposite.
+fn mirrored(path: &Path, goal: &Oracle) -> Option<PlanError> {
+    let bound = goal.bounds().next().filter(|_| goal.goal)?;
+    let why = figure_names::refusal_of_opposite(&goal.metric, bound.sign, Some(bound.limit))?;
+    let path = path.key("metric");
+    Some(PlanError::new(
+        path.clone(),
+        format!("{path} is {:?}, but {why}", goal.metric),
+    ))
 }
 
 /// The error for a `name` that no metric has, with a suggestion.

@@ -77,11 +77,25 @@ pub(crate) fn goals(metric: Value) -> Value {
     })
 }
 
+/// The schema of the key `goal` with its short forms, for editors.
+pub(crate) fn goals_as_written() -> Value {
+    let mut schema = goals(figures());
+    schema["description"] = json!(
+        "The goals, each as a table or as a text like \"stale <= 1%\". A run that misses one ends with exit code 9."
+    );
+    schema["type"] = json!(["array", "string"]);
+    schema["items"]["type"] = json!(["object", "string"]);
+    for bound in ["at_least", "at_most"] {
+        schema["items"]["properties"][bound]["type"] = json!(["number", "string"]);
+    }
+    schema
+}
+
 /// The schema of the key `report`.
 pub(crate) fn reports() -> Value {
     json!({
         "type": "array",
-        "description": "The metrics that a sweep compares in its verdict and its plot.",
+        "description": "The figures that the summary shows, and that a sweep plots.",
         "items": figures(),
     })
 }

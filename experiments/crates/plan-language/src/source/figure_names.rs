@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use tidemark_console::program::program;
 use tidemark_console::suggestion::{Aliases, Fit, aliased, best, meant, singular, words};
-use tidemark_metrics::definition::{FRESH_AFTER, FigureDefinition, STATISTICS, Visibility};
+use tidemark_metrics::definition::{
+    FRESH_AFTER, FigureDefinition, FigureName, STATISTICS, Unit, Visibility,
+};
 use tidemark_metrics::lookup;
+use tidemark_stats::inequality::Sign;
 
 /// Returns the name of the only figure whose name or label has the words of `text`. Capitals, punctuation and the position of a statistic
 /// such as `p99` do not matter.
@@ -25,7 +28,7 @@ pub(super) fn refusal(text: &str) -> String {
     if typed == Words::of(CATCH_UP) {
         let related = list(&of_topic("time to converge", &figures));
         return format!(
-            "only the summary of a single run has the {CATCH_UP}; for the time until the replicas agree, choose one of: {related}"
+            "only the report of a single run has the {CATCH_UP}; for the time until the replicas agree, choose one of: {related}"
         );
     }
     let members = family(&typed, &figures);
@@ -40,6 +43,56 @@ pub(super) fn refusal(text: &str) -> String {
         several => format!("choose one of: {}", list(several)),
     };
     format!("there is no metric {text:?}; {remedy}")
+}
+
+/// The error for a goal on the unknown figure `text`, if figures that resemble it count the opposite, as `availability` does for `error
+/// rate`. Their names alone would reverse the goal, so the error has whole goals, with the `sign` and the `share` mirrored.
+pub(crate) fn refusal_of_opposite(text: &str, sign: Sign, share: Option<f64>) -> Option<String> {
+    let worded = FigureName::splits(text)
+        .next()
+        .filter(|_| suggestions(text).is_none());
+    let typed = Words::of(worded.as_ref().map_or(text, |worded| worded.figure)).singular();
+    let figures = figures(&typed);
+    let similar = similar(&typed, &figures);
+
+    // A user who has only misspelt a name knows which way its figure goes.
+    let is_misspelt = |figure: &&Figure| {
+        let fits = [&figure.name, &figure.label].map(|name| Fit::of(text, name, ""));
+        fits.iter().any(|fit| matches!(fit, Some(Fit::Misspelt(_))))
+            && words(text).len() == figure.name_words.terms.len()
+    };
+    let is_opposite =
+        |figure: &FigureDefinition<'_>| figure.is_better_when_higher() == Some(sign.is_upper);
+    let definitions = similar
+        .iter()
+        .filter_map(|figure| FigureDefinition::named(&figure.name));
+    let definitions = Vec::from_iter(definitions.filter(|figure| figure.unit == Unit::Share));
+    if !definitions.iter().any(is_opposite) || similar.iter().any(is_misspelt) {
+        return None;
+    }
+    let share = share.filter(|share| (0.0..=1.0).contains(share))?;
+    let goal = |figure: &FigureDefinition<'_>| {
+        let (is_upper, share) = if is_opposite(figure) {
+            (!sign.is_upper, 1.0 - share)
+        } else {
+            (sign.is_upper, share)
+        };
+        let symbol = Sign { is_upper, ..sign }
+            .symbol()
+            .replace('≤', "<=")
+            .replace('≥', ">=");
+        let name = worded.as_ref().map_or_else(
+            || figure.name.to_owned(),
+            |worded| worded.with_figure(figure.name),
+        );
+        // Rounding removes the floating-point error of the subtraction.
+        format!("'{name} {symbol} {}%'", (share * 1e11).round() / 1e9)
+    };
+    let goals = Vec::from_iter(definitions.iter().take(MAX_LISTED).map(goal));
+    Some(format!(
+        "there is no metric {text:?}; write the goal as {}",
+        goals.join(" or ")
+    ))
 }
 
 /// Lists the figures that a user may have meant by `text`; `None` if it resembles none.
@@ -312,7 +365,7 @@ const TOPICS: &Aliases = &[
     ),
     (
         "availability, reads_available, writes_available",
-        "error error_rate success_rate uptime",
+        "error error_rate failure_rate success_rate uptime downtime",
     ),
     ("served_load", "throughput"),
     ("read latency, write latency", "response_time"),

@@ -26,8 +26,17 @@ pub(crate) struct Layers {
     pub(crate) is_from_results: bool,
     /// Where the files are that `table` names.
     pub(crate) finder: FileFinder,
+    /// The built-in plan or the result on which the user's own files build; `None` if they build on neither.
+    pub(crate) base: Option<Arc<BasePlan>>,
     /// The layers, from the lowest to the highest. A higher layer overrides a lower one.
     layers: Vec<Layer>,
+}
+
+/// A plan that the user has not written, merged with the plans that it extends.
+#[derive(Debug)]
+pub(crate) struct BasePlan {
+    pub(crate) name: String,
+    pub(crate) table: Table,
 }
 
 /// A text, or a part of one, that sets a part of the plan.

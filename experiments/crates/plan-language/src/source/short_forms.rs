@@ -186,6 +186,13 @@ impl Goal {
         format!("goal=[{}]", goals.join(", "))
     }
 
+    /// The goal as an element of a plan's list `goal`.
+    pub(crate) fn table(&self) -> Value {
+        self.element
+            .parse()
+            .expect("the element is written as TOML")
+    }
+
     /// The goal as it was given.
     #[must_use]
     pub fn given(&self) -> &str {
@@ -212,24 +219,10 @@ impl FromStr for Goal {
             Some((bound, cell)) => (bound, format!(", cell = {}", Value::from(cell.trim()))),
             None => (bound, String::new()),
         };
-        let (MetricName(name), bound) = (name.parse()?, bound.trim());
-        let unit =
-            definition::FigureDefinition::named(&name).map_or(Unit::Share, |metric| metric.unit);
-        let (min, max) = unit.bounds();
-        let number = value(bound, unit);
-        if let Some(share) = number.filter(|number| max <= 1.0 && !(min..=max).contains(number)) {
-            return Err(format!(
-                "{bound:?} is more than 100%; write {share}% or a share up to 1"
-            ));
-        }
-        let bound = number.ok_or_else(|| {
-            let like = match unit {
-                Unit::Share | Unit::Points => "1%",
-                Unit::Milliseconds | Unit::Seconds => "20ms",
-                Unit::PerMinute | Unit::PerSecond | Unit::Count => "2",
-            };
-            format!("{bound:?} is not a value of {name}; write one like {like}")
+        let MetricName(name) = name.parse().map_err(|refusal| {
+            figure_names::refusal_of_opposite(name, sign, share(bound.trim())).unwrap_or(refusal)
         })?;
+        let bound = self::bound(bound.trim(), &name)?;
         let key = if sign.is_upper { "at_most" } else { "at_least" };
         let strict = if sign.is_strict {
             ", strict = true"
@@ -239,6 +232,26 @@ impl FromStr for Goal {
         let element = format!("{{ metric = {name:?}, {key} = {bound:?}{strict}{cell} }}");
         Ok(Self { given, element })
     }
+}
+
+/// Parses the bound of a goal on the figure called `name`, such as `1%` or `20ms`.
+pub(crate) fn bound(text: &str, name: &str) -> Result<f64, String> {
+    let unit = definition::FigureDefinition::named(name).map_or(Unit::Share, |metric| metric.unit);
+    let (min, max) = unit.bounds();
+    let number = value(text, unit);
+    if let Some(share) = number.filter(|number| max <= 1.0 && !(min..=max).contains(number)) {
+        return Err(format!(
+            "{text:?} is more than 100%; write {share}% or a share up to 1"
+        ));
+    }
+    number.ok_or_else(|| {
+        let like = match unit {
+            Unit::Share | Unit::Points => "1%",
+            Unit::Milliseconds | Unit::Seconds => "20ms",
+            Unit::PerMinute | Unit::PerSecond | Unit::Count => "2",
+        };
+        format!("{text:?} is not a value of {name}; write one like {like}")
+    })
 }
 
 /// Parses the size of a change: `10%` of the value, `1pt` of a share, or a value in the figure's unit.
@@ -324,6 +337,14 @@ mod tests {
             ("stale = 1%", "neither <= nor >="),
             ("sibling <= 1%", "did you mean siblings?"),
             ("read p99 <= 20ms", "did you mean latency_get_ok_p99_ms?"),
+            ("error rate < 1%", "'availability > 99%'"),
+            ("durability >= 99.9%", "'lost_writes <= 0.1%'"),
+            (
+                "read your writes >= 100%",
+                "'read_your_writes_broken <= 0%'",
+            ),
+            ("uptime >= 99%", "\"availability\""),
+            ("availabilty <= 50%", "did you mean availability?"),
             ("stale <= 1ms", "write one like 1%"),
             ("stale <= 5", "write 5% or a share up to 1"),
             ("lost_keys during a fault <= 1", "not computed for a phase"),

@@ -1,9 +1,11 @@
 //! Parses the axes under `[vary]`. An *axis* is one thing that a sweep varies, such as R, and a *case* is one of its values.
 
+use crate::errors::suggested;
 use crate::keys::{SEED, SWEEP_KEYS};
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_console::diagnostic::path::Path;
 use tidemark_metrics::sweep as observed;
+use tidemark_metrics::sweep::choice::AXIS as CHOICE;
 use toml::Value as Toml;
 
 /// One thing that a sweep varies.
@@ -19,7 +21,10 @@ pub(super) struct Case {
 }
 
 /// One override that a sweep applies to the plan: the path of a setting, and its new value.
+#[derive(Clone)]
 pub(super) struct CaseChange {
+    /// The name of the axis under which the plan writes the change.
+    pub(super) axis: String,
     /// Where the plan writes the change, for error messages.
     pub(super) written_at: Path,
     /// The path of the setting.
@@ -54,6 +59,7 @@ impl Axis {
                         other => format!("{setting} = {other}"),
                     },
                     changes: vec![CaseChange {
+                        axis: name.to_owned(),
                         written_at: path.index(index),
                         path: name.to_owned(),
                         value: value.clone(),
@@ -107,6 +113,58 @@ impl Axis {
     }
 }
 
+/// Joins the axes with these `names` into one axis of choices, which has a case for each combination of theirs, and comes first. The plan
+/// lists the names at `path`.
+pub(super) fn with_choices(
+    mut axes: Vec<Axis>,
+    path: &Path,
+    names: &[Toml],
+) -> Result<Vec<Axis>, PlanError> {
+    let mut joined = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let Some(place) = axes
+            .iter()
+            .position(|axis| name.as_str() == Some(&axis.name))
+        else {
+            let others = Vec::from_iter(axes.iter().map(|axis| axis.name.as_str()));
+            let remedy = match &others[..] {
+                [] => "list the axes whose cases you choose among, or write [vary.choice] with named cases".to_owned(),
+                _ => format!("choose one of: {}", others.join(", ")),
+            };
+            let reason = format!(
+                "{path}[{index}] is {name}, but vary has no further axis of that name; {remedy}"
+            );
+            let error = PlanError::new(path.index(index), reason);
+            return Err(suggested(
+                error,
+                name.as_str().unwrap_or_default(),
+                others.into_iter(),
+            ));
+        };
+        joined.push(axes.remove(place));
+    }
+    let combination = |number| {
+        let cases = joined.iter().zip(case_indices(&joined, number));
+        let cases = Vec::from_iter(cases.map(|(axis, case)| &axis.cases[case]));
+        Case {
+            label: Vec::from_iter(cases.iter().map(|case| case.label.as_str())).join(" · "),
+            changes: cases.iter().flat_map(|case| case.changes.clone()).collect(),
+        }
+    };
+    if !joined.is_empty() {
+        let count = joined.iter().map(|axis| axis.cases.len()).product();
+        let cases = (0..count).map(combination).collect();
+        axes.insert(
+            0,
+            Axis {
+                name: CHOICE.to_owned(),
+                cases,
+            },
+        );
+    }
+    Ok(axes)
+}
+
 /// True if some axis of the table `vary` gives the top-level `key` a new value in each of its cases.
 pub(super) fn replaces_in_all_cells(vary: &Toml, key: &str) -> bool {
     let axes = vary.as_table().into_iter().flat_map(|axes| axes.values());
@@ -125,6 +183,7 @@ impl Case {
         let reason = match changes {
             Toml::Table(changes) => {
                 let change = |(path, value): (&String, &Toml)| CaseChange {
+                    axis: name.to_owned(),
                     written_at: case_path.key(path),
                     path: path.clone(),
                     value: value.clone(),

@@ -91,7 +91,7 @@ impl BackendChoice {
 
 impl UnresolvedPlan {
     /// The back-ends in the plan's key `backend`; empty if the key is absent.
-    pub fn carriers(&self) -> Result<Vec<BackendChoice>, PlanErrors> {
+    pub fn backends(&self) -> Result<Vec<BackendChoice>, PlanErrors> {
         read(&self.whole).map_err(|error| self.whole.locate(vec![error]))
     }
 }

@@ -72,7 +72,7 @@ impl RegressionLimit {
             return self.claim_with(status);
         }
         let described = self.change(change).clause(first.measured, other.measured);
-        self.claim_with(match self.judge(change) {
+        let mut claim = self.claim_with(match self.judge(change) {
             Verdict::Fails => Status::broken(described),
             Verdict::Holds => {
                 // The limit counts as tested only if both results had situations in which the figure could have got worse.
@@ -99,7 +99,13 @@ impl RegressionLimit {
                 let remedy = more_seeds("both", seeds_to_narrow(estimate, bound));
                 Status::not_judged(ReasonKind::TooUncertain, cause, remedy)
             }
-        })
+        });
+        let size = self.compared(change).0.value.unwrap_or(0.0);
+        claim.judged.excess = if self.is_upper { size } else { -size };
+        // The evidence of a broken limit has both values and the interval.
+        let has_held = matches!(claim.status, Status::Held { .. });
+        claim.judged.text = has_held.then(|| self.change(change).size());
+        claim
     }
 
     /// Judges an upper limit when the difference between the two results is of no use. It turns the limit into a bound on the value of

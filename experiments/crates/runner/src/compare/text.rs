@@ -5,40 +5,48 @@ use super::{JudgedComparison, StoredResult, title};
 use crate::record::{RunFolder, SweepFolder, setup_of_cell, setup_of_run};
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_metrics::sweep::shown::ShownFigures;
-use tidemark_metrics::sweep::words::seeds;
+use tidemark_metrics::sweep::words::{backend_in_words, seeds};
 use tidemark_plan_language::backends::is_real;
 use tidemark_report::setup::Setup;
 use tidemark_report::style::ColourMode;
-use tidemark_report::summary::{self, ComparedResult, ComparisonOverview};
+use tidemark_report::summary::{ComparedCell, ComparedResult, ComparisonOverview, Verbosity};
 
 impl JudgedComparison {
     /// The summary for the terminal.
     #[must_use]
-    pub fn text(&self, style: ColourMode) -> String {
+    pub fn text(&self, verbosity: Verbosity, style: ColourMode) -> String {
         let comparison = &self.comparison;
         let first_cell = self.cell_names.first().map_or("", String::as_str);
         let results = self.results.iter().zip(&comparison.labels);
         let results = results.map(|(stored, label)| ComparedResult {
             label: label.clone(),
-            runs: format!("{}, {}", seeds(&stored.seeds()), stored.backend_words()),
+            runs: format!(
+                "{}, {}",
+                backend_in_words(&stored.backend),
+                seeds(&stored.seeds())
+            ),
             folder: stored.folder.display().to_string(),
-            setup: stored.setup(first_cell).unwrap_or_default(),
-            has_dev_build_times: stored.has_dev_build_times(),
+            setup: Setup {
+                has_dev_build_times: stored.has_dev_build_times(),
+                ..stored.setup(first_cell).unwrap_or_default()
+            },
         });
         let differences = without_strategy_options(&comparison.plans);
-        let cells = comparison.cells.iter().zip(&self.doubts);
-        let cells = cells.map(|(figures, doubts)| ShownFigures::new(figures, doubts));
+        let cells = (0..self.cell_names.len()).map(|cell| ComparedCell {
+            name: &self.cell_names[cell],
+            figures: ShownFigures::new(&comparison.cells[cell], &self.doubts[cell]),
+            samples: &self.samples[cell],
+        });
         let overview = ComparisonOverview {
             title: &title(&self.results),
             results: &results.collect::<Vec<_>>(),
             differences: &differences,
             strategy_options: comparison.plans.len() - differences.len(),
             is_identical: comparison.is_identical,
-            cell_names: &self.cell_names,
             cells: &cells.collect::<Vec<_>>(),
             verdict: &self.verdict,
         };
-        summary::compared(overview, style)
+        overview.outline(verbosity).text(style)
     }
 }
 
@@ -72,14 +80,5 @@ impl StoredResult {
         }
         let has_real_clock = is_real(&self.backend) || self.backend == RUNNING;
         has_real_clock && RunFolder::open(&self.folder).is_ok_and(|(_, run)| run.is_dev_build)
-    }
-
-    fn backend_words(&self) -> String {
-        match self.backend.as_str() {
-            "sim" => "simulated".to_owned(),
-            "real" => "on real processes".to_owned(),
-            RUNNING => "on a running store".to_owned(),
-            other => format!("on the back-end {other}"),
-        }
     }
 }

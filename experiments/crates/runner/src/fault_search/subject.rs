@@ -31,7 +31,7 @@ impl SearchedPlan {
         sets: &[String],
     ) -> anyhow::Result<Option<Self>> {
         let draft = UnresolvedPlan::read(plan, sets)?;
-        let mut named = draft.carriers()?.into_iter().map(|carrier| carrier.name);
+        let mut named = draft.backends()?.into_iter().map(|carrier| carrier.name);
         let backend = backend
             .or_else(|| named.find(|name| is_real(name)))
             .unwrap_or(REAL.0);

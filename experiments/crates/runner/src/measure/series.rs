@@ -5,7 +5,7 @@ use super::{MeasureOptions, Measurement, dry_run, metrics};
 use crate::backends::monitored;
 use crate::exit;
 use crate::record::RunFolder;
-use crate::run::{OutputFormat, run_one, stopped_by_ctrlc, style};
+use crate::run::{OutputFormat, execute_and_summarise, stopped_by_ctrlc, style};
 use anyhow::{Context as _, anyhow};
 use serde_json::json;
 use std::collections::{BTreeMap, VecDeque};
@@ -97,7 +97,7 @@ impl<'a> RepeatedMeasurement<'a> {
         let client = self.spawn_client()?;
         let shards = self.inspect(client.as_ref(), &runtime)?;
         print(&match how {
-            OutputFormat::Text => dry_run::text(self.measurement, &shards, &self.budget),
+            OutputFormat::Text(_) => dry_run::text(self.measurement, &shards, &self.budget),
             OutputFormat::Json => dry_run::json(self.measurement, &shards),
         })
     }
@@ -212,7 +212,7 @@ impl<'a> RepeatedMeasurement<'a> {
         let path = folder.path().display().to_string();
         print(&match how {
             OutputFormat::Json => exit::json(&json!({ "servers": servers }), &verdict)?,
-            OutputFormat::Text => {
+            OutputFormat::Text(_) => {
                 let overview = summary::MeasurementOverview {
                     question,
                     servers: Some(servers),
@@ -266,7 +266,7 @@ impl<'a> RepeatedMeasurement<'a> {
         )
         .class(ErrorClass::File)?;
         let mut cleaned = Ok(());
-        let ended = run_one(
+        let ended = execute_and_summarise(
             &mut |run, folder, _| {
                 let ended;
                 let mut interim = self.interim(begun);
@@ -282,7 +282,8 @@ impl<'a> RepeatedMeasurement<'a> {
                 client.as_ref().map_or(Ok(()), MeasurementClient::check)?;
                 Ok(ended.into())
             },
-            (folder.clone(), record),
+            &folder,
+            &record,
             output.folder,
             output.format,
         );

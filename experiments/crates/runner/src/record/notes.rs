@@ -4,7 +4,6 @@ use super::RunFolder;
 use crate::ring::{unequal_zones, uneven_ring};
 use std::collections::BTreeSet;
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::sweep::SweepFigures;
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::advice;
 
@@ -21,18 +20,21 @@ impl RunFolder {
     }
 }
 
-/// The notes for the report of a sweep whose cells have these `plans`.
-pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
-    let warnings = BTreeSet::from_iter(plans.iter().flat_map(advice::warnings));
-    let mut notes = Vec::from_iter(warnings);
-    let of_other_seeds = |plan| advice::warning_of_other_seeds(plan, &figures.facts.seeds);
-    notes.extend(plans.iter().find_map(of_other_seeds));
-    notes.extend(
+/// Signs that a sweep whose cells have these `plans` does not do what its user intends.
+pub(super) fn warnings_of_sweep(plans: &[Plan], seeds: &[u64]) -> Vec<String> {
+    let mut warnings = Vec::from_iter(BTreeSet::from_iter(plans.iter().flat_map(advice::warnings)));
+    warnings.extend(
         plans
             .iter()
-            .find_map(unequal_zones)
-            .or_else(|| uneven_ring(plans, &figures.facts.seeds)),
+            .find_map(|plan| advice::warning_of_other_seeds(plan, seeds)),
     );
+    warnings
+}
+
+/// The notes for the report of a sweep whose cells have these `plans`.
+pub(super) fn of_sweep(plans: &[Plan], seeds: &[u64]) -> Vec<String> {
+    let uneven = (plans.iter().find_map(unequal_zones)).or_else(|| uneven_ring(plans, seeds));
+    let mut notes = Vec::from_iter(uneven);
     notes.extend(BTreeSet::from_iter(
         plans.iter().flat_map(advice::report_notes),
     ));

@@ -2,18 +2,20 @@
 
 use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
+use crate::name::shortened;
+use std::collections::BTreeMap;
+use tidemark_core::id::OperationId;
+use tidemark_harness::run_dir::HistoryRetention;
+use tidemark_metrics::cause::Cause;
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::hlog;
-use tidemark_metrics::metric::over_capacity::OVER_CAPACITY;
-use tidemark_metrics::sweep::{RunsByCell, SweepFacts, SweepFigures};
-use tidemark_plan_language::Plan;
-use tidemark_plan_language::advice;
-use tidemark_plan_language::backends::is_real;
+use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
+use tidemark_plan_language::backends::{SIM, is_real};
 use tidemark_plan_language::departure;
 use tidemark_plan_language::figures::precision;
-use tidemark_report::findings::DEV_BUILD_WARNING;
-use tidemark_report::preface::PlanSummary;
-use tidemark_report::{claims, doubts, failures, losses};
+use tidemark_report::summary::NextStep;
+use tidemark_report::sweep::PlanSummary;
+use tidemark_report::{claims, doubts, losses};
 
 impl SweepFolder {
     /// Builds what a sweep's report says before its figures: the setup, the notes and the verdict. Also sets the result of each goal in
@@ -37,27 +39,41 @@ impl SweepFolder {
             .iter()
             .map(|plan| plan.as_ref().map(setup).unwrap_or_default())
             .collect();
-        let mut warnings = Vec::from_iter(shedding(figures, &plans));
         let plans: Vec<_> = plans.into_iter().flatten().collect();
-        warnings.extend(departure::warning(&plans));
+        let mut warnings = Vec::from_iter(departure::warning(&plans));
+        warnings.extend(notes::warnings_of_sweep(&plans, &record.sweep.seeds));
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
-        if self.has_real_run_of_dev_build(&record.sweep)? {
-            warnings.push(DEV_BUILD_WARNING.to_owned());
-        }
-        let mut notes = Vec::new();
-        if let Some(precision) = &precision {
-            notes.extend(precision.outcome(&record.sweep, samples));
-        }
-        notes.extend(failures::of_sweep(samples));
-        notes.extend(notes::of_sweep(&plans, figures));
+        let cells = record.sweep.cells.iter().zip(samples);
+        let examples = cells.map(|(cell, runs)| self.example(&cell.slug, runs));
         Ok(PlanSummary {
             setups,
             warnings,
-            notes,
+            has_dev_build_times: self.has_real_run_of_dev_build(&record.sweep)?,
+            notes: notes::of_sweep(&plans, &record.sweep.seeds),
+            precision: precision.map(|precision| precision.outcome(&record.sweep, samples)),
             verdict,
             doubts: doubts::of_sweep(&figures.figures, samples),
-            is_adaptive: precision.is_some(),
+            examples: examples.collect::<anyhow::Result<_>>()?,
         })
+    }
+
+    /// The command that explains a typical stale read of `cell`, whose `runs` these are. `None` if no read was stale.
+    fn example(
+        &self,
+        cell: &str,
+        runs: &BTreeMap<u64, RunSummary>,
+    ) -> anyhow::Result<Option<NextStep>> {
+        let Some((seed, read)) = typical_stale_read(runs) else {
+            return Ok(None);
+        };
+        let (_, run) = RunFolder::open(&self.run(cell, seed))?;
+        // Only a simulated run can be repeated exactly. Any other must run again to get a history.
+        let can_explain = run.backend == SIM.0 || run.history == HistoryRetention::Kept;
+        Ok(Some(match read {
+            _ if !can_explain => NextStep::new("replay", run.manifest.replay),
+            Some(read) => NextStep::new("explain", shortened(&run.manifest.why(read))),
+            None => NextStep::new("explain", run.manifest.command_on_folder("why")),
+        }))
     }
 
     /// True if a program that was not a release build carried out any run on real processes. The runs of a sweep that was resumed, or
@@ -95,18 +111,24 @@ impl SweepFolder {
     }
 }
 
-/// Names the setting by which nodes shed load, for the cell in which they shed most. `plans` has the plan of each cell.
-fn shedding(figures: &SweepFigures, plans: &[Option<Plan>]) -> Option<String> {
-    let cell = figures.worst_cell(&FigureDefinition::named(OVER_CAPACITY)?)?;
-    let refused = figures.figure(cell, OVER_CAPACITY)?.value?;
-    let place = match &figures.facts.cells[..] {
-        [_] => String::new(),
-        cells => format!(" in “{}”", cells[cell].label),
+/// The seed of a run that had a stale read with the most frequent cause in these `runs`, and that read. If the runs did not look for causes,
+/// it is the first with a stale read, and the read is not known.
+fn typical_stale_read(runs: &BTreeMap<u64, RunSummary>) -> Option<(u64, Option<OperationId>)> {
+    let rows = || {
+        runs.iter()
+            .flat_map(|(seed, run)| run.causes.rows.iter().map(move |row| (*seed, row)))
     };
-    advice::shedding(
-        plans[cell].as_ref()?,
-        &figures.facts.backend,
-        refused,
-        &place,
-    )
+    let reads_with = |cause: &Cause| -> u64 {
+        let alike = rows().filter(|(_, row)| row.cause == *cause);
+        alike.map(|(_, row)| row.reads).sum()
+    };
+    let main_cause = Cause::ALL.into_iter().max_by_key(reads_with)?;
+    if let Some((seed, row)) = rows().find(|(_, row)| row.cause == main_cause) {
+        return Some((seed, row.witnesses.first().copied()));
+    }
+    let stale = FigureDefinition::named("stale")?;
+    let (seed, _) = runs
+        .iter()
+        .find(|(_, run)| run.value(&stale).0 > Some(0.0))?;
+    Some((*seed, None))
 }

@@ -2,11 +2,9 @@
 
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::measured::Figures;
-use tidemark_metrics::metric::over_capacity::OVER_CAPACITY;
 use tidemark_plan_language::advice;
 use tidemark_plan_language::backends::is_real;
 use tidemark_plan_language::{Plan, departure, describe};
-use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::setup::Setup;
 use tidemark_stats::words::count;
 
@@ -20,17 +18,8 @@ pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     setup.operation_count = operation_count(&record.plan, figures).unwrap_or_default();
     setup.warnings = advice::warnings(&record.plan);
     setup.warnings.extend(departure::warning([&record.plan]));
-    // Where the causes of failures quote the nodes' own reasons, the plan need not be searched for one.
-    let has_reasons = (figures.failures.iter().flatten()).any(|row| row.reason.refusal.is_some());
-    if !has_reasons && let Some(refused) = figures.rate(OVER_CAPACITY).and_then(|rate| rate.share) {
-        setup
-            .warnings
-            .extend(advice::shedding(&record.plan, &record.backend, refused, ""));
-    }
     // The simulator's times are virtual, so the build does not change them.
-    if record.is_dev_build && is_real(&record.backend) {
-        setup.warnings.push(DEV_BUILD_WARNING.to_owned());
-    }
+    setup.has_dev_build_times = record.is_dev_build && is_real(&record.backend);
 
     // The plan does not know the operations and the faults that a user adds to a cluster by hand.
     if figures.run.by_hand {
@@ -85,5 +74,6 @@ fn described(plan: &Plan) -> Setup {
         network: describe::network(plan),
         faults: describe::faults(plan),
         warnings: Vec::new(),
+        has_dev_build_times: false,
     }
 }

@@ -27,7 +27,7 @@ use tidemark_plan_language::{Cell, Plan, Sweep};
 use tidemark_report::doubts::{self, DoubtColumns, WithDoubts};
 use tidemark_report::pages::{sweep_markdown, sweep_page};
 use tidemark_report::plot::{Plot, render_report};
-use tidemark_report::preface::PlanSummary;
+use tidemark_report::sweep::{PlanSummary, SweepOverview};
 
 /// The folder of one sweep.
 #[derive(Clone, Debug)]
@@ -63,7 +63,10 @@ impl SweepManifest {
             has_run_reports: false,
             sources: sweep.sources(),
             files: sweep.files(),
-            manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
+            manifest: Manifest {
+                changes: sweep.changes(None),
+                ..manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay)
+            },
         })
     }
 
@@ -213,6 +216,7 @@ impl SweepFolder {
             backend: cell.backend.clone(),
             history: record.history,
             oracles: record.sweep.oracles_of(&cell.label),
+            report: record.sweep.report.clone(),
             // The reports of single runs are opened for their examples of stale reads, which need every event.
             asked_figures: lean::asked_figures(&record.sweep, &plan, &cell.backend)
                 .filter(|_| !record.has_run_reports),
@@ -369,17 +373,16 @@ impl SweepFolder {
             folder.write_csv("overlay.csv", overlay::rows(&figures.overlays))?;
             folder.write_csv("quantiles.csv", overlay::quantiles(&figures.overlays))?;
         }
-        let manifest = &record.manifest;
         let plots = sweep_plots(&figures, samples, plan);
         folder.write_plots(&plots)?;
-        folder.write(
-            "report.md",
-            sweep_markdown(&figures, manifest, &preface, &plots),
-        )?;
-        folder.write(
-            "report.html",
-            sweep_page(&figures, manifest, &preface, &plots),
-        )?;
+        let overview = SweepOverview {
+            figures: &figures,
+            samples,
+            preface: &preface,
+            manifest: &record.manifest,
+        };
+        folder.write("report.md", sweep_markdown(overview, &plots))?;
+        folder.write("report.html", sweep_page(overview, &plots))?;
         self.mark_reported()?;
         Ok((figures, preface))
     }

@@ -1,6 +1,7 @@
 //! Prints the figures of a sweep or of stored results, and judges a stored sweep by other goals.
 
-use super::{OutputFormat, conclude, style};
+use super::OutputFormat;
+use super::output::{print_sweep, summarise_run, summarise_sweep};
 use crate::exit;
 use crate::record::lean::FullFiguresAdvice;
 use crate::record::simulated::OnlineResults;
@@ -8,22 +9,24 @@ use crate::record::{RunFolder, SweepFolder, SweepManifest};
 use anyhow::anyhow;
 use std::path::Path;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_console::terminal::print;
 use tidemark_metrics::oracle::Oracle;
-use tidemark_metrics::sweep::{RunsByCell, SweepFigures};
+use tidemark_metrics::sweep::SweepFigures;
 use tidemark_plan_language::{Goal, MetricName, UnresolvedPlan};
-use tidemark_report::doubts::WithDoubts;
-use tidemark_report::preface::PlanSummary;
-use tidemark_report::summary::{self, Verbosity};
+use tidemark_report::sweep::SweepOverview;
 
 /// Recomputes the figures of a run or a sweep from its files, and prints them.
-pub fn observe(path: &Path, (format, verbosity): (OutputFormat, Verbosity)) -> anyhow::Result<()> {
+pub fn observe(path: &Path, format: OutputFormat) -> anyhow::Result<()> {
     if let Some((folder, record)) = SweepFolder::open(path) {
         let samples = folder.samples(&record).class(ErrorClass::File)?;
-        return say_sweep(&folder, &record, &samples, (format, verbosity));
+        return summarise_sweep(&folder, &record, &samples, format);
     }
     let (folder, record) = RunFolder::open(path).class(ErrorClass::File)?;
-    conclude(&folder, &record, OnlineResults::default(), format)
+    exit::of(&summarise_run(
+        &folder,
+        &record,
+        OnlineResults::default(),
+        format,
+    )?)
 }
 
 /// Judges a stored sweep by `goals` in place of its own, or shows the figures in `report` in place of its own, and prints the
@@ -32,7 +35,7 @@ pub fn judge(
     path: &Path,
     goals: &[Goal],
     report: &[MetricName],
-    how: (OutputFormat, Verbosity),
+    format: OutputFormat,
 ) -> anyhow::Result<()> {
     let opened =
         SweepFolder::open(path).filter(|(_, record)| !record.sweep.independent || goals.is_empty());
@@ -67,7 +70,13 @@ pub fn judge(
     let preface = folder
         .preface(&record, &mut figures, &samples)
         .class(ErrorClass::File)?;
-    print_summary(&record, &figures, &preface, how)
+    let overview = SweepOverview {
+        figures: &figures,
+        samples: &samples,
+        preface: &preface,
+        manifest: &record.manifest,
+    };
+    print_sweep(overview, format)
 }
 
 /// The expected values and bounds against which a stored sweep's figures are checked, with `goals` in place of the plan's own goals.
@@ -87,31 +96,4 @@ fn oracles(record: &SweepManifest, goals: &[Goal], path: &Path) -> anyhow::Resul
         .class(ErrorClass::Usage);
     }
     Ok(oracles)
-}
-
-/// Writes a sweep's tables and reports, prints its summary, and fails unless its claims held.
-pub(super) fn say_sweep(
-    folder: &SweepFolder,
-    record: &SweepManifest,
-    samples: &RunsByCell,
-    how: (OutputFormat, Verbosity),
-) -> anyhow::Result<()> {
-    let (figures, preface) = folder.conclude(record, samples).class(ErrorClass::File)?;
-    print_summary(record, &figures, &preface, how)
-}
-
-/// Prints a sweep's summary, and fails unless its claims held.
-fn print_summary(
-    record: &SweepManifest,
-    figures: &SweepFigures,
-    preface: &PlanSummary,
-    (how, length): (OutputFormat, Verbosity),
-) -> anyhow::Result<()> {
-    print(&match how {
-        OutputFormat::Json => {
-            exit::json(&WithDoubts::new(figures, &preface.doubts), &preface.verdict)?
-        }
-        OutputFormat::Text => summary::sweep(figures, &record.manifest, preface, length, style()),
-    })?;
-    exit::of(&preface.verdict)
 }

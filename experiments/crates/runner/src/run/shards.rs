@@ -1,8 +1,8 @@
 //! `tidemark run --shard`, and the merge of a sweep's shards.
 
-use super::{
-    OutputFormat, RunOptions, RunOrSweep, planned, say_sweep, say_unhonoured, stopped_by_ctrlc,
-};
+use super::output::summarise_sweep;
+use super::work::Work;
+use super::{OutputFormat, RunOptions, stopped_by_ctrlc};
 use crate::record::sweep::run_of;
 use crate::record::{
     ShardedWork, ShardsFolder, ShardsManifest, SweepFolder, SweepManifest, point_latest,
@@ -21,30 +21,30 @@ use tidemark_plan_language::shard::Shard;
 use tidemark_plan_language::source::files::without_names;
 use tidemark_plan_language::source::sources::ProtocolSources;
 use tidemark_plan_language::{Plan, Sweep, to_toml};
-use tidemark_report::summary::Verbosity;
 use tidemark_stats::words::{count, counted};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Prepares a sweep for being split into shards. Returns the sweep that `request` asks for, the sweep's manifest, and the manifest of its
+/// Prepares a sweep for being split into shards. Returns the sweep that `options` asks for, the sweep's manifest, and the manifest of its
 /// shards.
 pub fn sharded(
-    request: &RunOptions,
+    options: &RunOptions,
 ) -> anyhow::Result<(Box<Sweep>, SweepManifest, ShardsManifest)> {
-    let RunOrSweep::Sweep(sweep, backends) = planned(request)? else {
+    let Work::Sweep(requested) = Work::of(options)? else {
         let error = anyhow!(
             "{} is a single run, which cannot be split; add --seeds or --vary",
-            request.plan
+            options.plan
         );
         return Err(error).class(ErrorClass::Usage);
     };
-    if sweep.precision.is_some() {
+    if requested.sweep.precision.is_some() {
         let error = anyhow!(
             "{} adds seeds until it has a precision, so it cannot be split in advance; give --seeds instead",
-            request.plan
+            options.plan
         );
         return Err(error).class(ErrorClass::Usage);
     }
-    let record = request.record(&backends, &sweep)?;
+    let record = requested.manifest(options)?;
+    let sweep = Box::new(requested.sweep);
     let version = &record.manifest.version;
     let commit = &record.manifest.commit;
     // The fingerprint covers everything that decides the results, so that only shards of the same work share a folder.
@@ -75,10 +75,9 @@ pub fn sharded(
 }
 
 /// Carries out the runs of a shard that are not complete yet.
-pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Milestone> {
-    let (sweep, record, shards) = sharded(request)?;
-    say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
-    let shards = ShardsFolder::join(&request.out, shards).class(ErrorClass::File)?;
+pub(super) fn run(options: &RunOptions, shard: Shard) -> anyhow::Result<Milestone> {
+    let (sweep, record, shards) = sharded(options)?;
+    let shards = ShardsFolder::join(&options.out, shards).class(ErrorClass::File)?;
     let claim = shards.claim(shard).class(ErrorClass::File)?;
     let folder = shards.as_sweep();
     let total = shards.record.total;
@@ -94,9 +93,9 @@ pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Mileston
         let runner = SweepRunner {
             sweep: &sweep,
             folder: &folder,
-            jobs: Parallelism::simulated(jobs(PLANNED_FOR, request.jobs)),
+            jobs: Parallelism::simulated(jobs(PLANNED_FOR, options.jobs)),
             progress: &stopped_by_ctrlc()?,
-            replay: &|cell, seed| request.replay_of(cell, seed),
+            replay: &|cell, seed| options.replay_of_cell(cell, seed),
         };
         let ended = runner.carry_out_some(&record, &missing, &|number, _| claim.complete(number));
         if ended? == Milestone::Interrupted {
@@ -121,7 +120,7 @@ pub fn merge(
     folders: &[ShardsFolder],
     record: &SweepManifest,
     out: &Path,
-    how: OutputFormat,
+    format: OutputFormat,
 ) -> anyhow::Result<()> {
     let complete = folders.iter().map(ShardsFolder::complete);
     let complete = complete
@@ -158,5 +157,5 @@ pub fn merge(
             .class(ErrorClass::File)?;
     }
     point_latest(out, folder.path());
-    say_sweep(&folder, &record, &samples, (how, Verbosity::Screen))
+    summarise_sweep(&folder, &record, &samples, format)
 }

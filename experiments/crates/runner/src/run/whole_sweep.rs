@@ -1,6 +1,8 @@
 //! Carries out a sweep in one folder, from its start or from where it was interrupted.
 
-use super::{RunOptions, RunOrSweep, planned, say_sweep, say_unhonoured, stopped_by_ctrlc};
+use super::output::summarise_sweep;
+use super::work::{RequestedSweep, Work};
+use super::{RunOptions, combined_end, stopped_by_ctrlc};
 use crate::record::{SweepFolder, SweepManifest, point_latest};
 use crate::sweep::{Parallelism, SweepRunner};
 use anyhow::{Context as _, anyhow};
@@ -8,28 +10,22 @@ use std::num::NonZeroUsize;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::event::Milestone;
 use tidemark_harness::backend::jobs;
-use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_plan_language::Sweep;
 use tidemark_plan_language::backends::{PLANNED_FOR, REAL};
-use tidemark_report::summary::Verbosity;
 
-/// Completes the newest unfinished sweep that was begun with the same plan and options. `single` says whether runs may keep their history
-/// files, and `length` says how much of the summary is printed.
-pub fn resume(
-    request: &RunOptions,
-    (single, length): (HistoryRetention, Verbosity),
-) -> anyhow::Result<Milestone> {
-    let RunOrSweep::Sweep(sweep, backends) = planned(request)? else {
+/// Completes the newest unfinished sweep that was begun with the same plan and options.
+pub fn resume(options: &RunOptions) -> anyhow::Result<Milestone> {
+    let Work::Sweep(requested) = Work::of(options)? else {
         return Err(anyhow!(
             "{} is a single run, but only a sweep can be resumed",
-            request.plan
+            options.plan
         ))
         .class(ErrorClass::Usage);
     };
-    let current = manifest(request, &backends, &sweep, single)?;
-    let Some((folder, mut record)) = SweepFolder::unfinished(&request.out, &current) else {
-        let out = request.out.display();
-        let error = match SweepFolder::changed_file(&request.out, &current) {
+    let current = requested.manifest(options)?;
+    let Some((folder, mut record)) = SweepFolder::unfinished(&options.out, &current) else {
+        let out = options.out.display();
+        let error = match SweepFolder::changed_file(&options.out, &current) {
             Some(file) => anyhow!(
                 "{file} has changed since the unfinished sweep in {out} began; restore the file, or start again without --resume"
             ),
@@ -48,74 +44,52 @@ pub fn resume(
         record.manifest.plan_toml = current.manifest.plan_toml;
         folder.write_manifest(&record).class(ErrorClass::File)?;
     }
-    complete(request, &sweep, (folder, record), length)
+    complete(options, &requested.sweep, &folder, record)
 }
 
-/// Carries out a sweep in a new folder, and prints its figures.
-pub(super) fn run(
-    request: &RunOptions,
-    backends: &[String],
-    sweep: &Sweep,
-    single: HistoryRetention,
-    length: Verbosity,
-) -> anyhow::Result<Milestone> {
-    let created = SweepFolder::anew(&request.out, manifest(request, backends, sweep, single)?);
+/// Carries out a sweep in a new folder, and prints its summary.
+pub(super) fn run(options: &RunOptions, requested: &RequestedSweep) -> anyhow::Result<Milestone> {
+    let created = SweepFolder::anew(&options.out, requested.manifest(options)?);
     let (folder, record) = created.class(ErrorClass::File)?;
     let _running = folder.start().class(ErrorClass::File)?;
-    complete(request, sweep, (folder, record), length)
+    complete(options, &requested.sweep, &folder, record)
 }
 
-/// Builds the manifest of the sweep. `single` is the setting for whether a run outside a sweep keeps its history files. If it says to
-/// delete them, the sweep's runs delete theirs too.
-fn manifest(
-    request: &RunOptions,
-    backends: &[String],
-    sweep: &Sweep,
-    single: HistoryRetention,
-) -> anyhow::Result<SweepManifest> {
-    let mut record = request.record(backends, sweep)?;
-    if single == HistoryRetention::Removed {
-        record.history = single;
-    }
-    Ok(record)
-}
-
-/// Carries out the runs that the folder lacks, and prints the figures.
+/// Carries out the runs that the folder lacks, and prints the summary.
 fn complete(
-    request: &RunOptions,
+    options: &RunOptions,
     sweep: &Sweep,
-    (folder, mut record): (SweepFolder, SweepManifest),
-    length: Verbosity,
+    folder: &SweepFolder,
+    mut record: SweepManifest,
 ) -> anyhow::Result<Milestone> {
-    say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
-    point_latest(&request.out, folder.path());
+    point_latest(&options.out, folder.path());
     let progress = stopped_by_ctrlc()?;
-    let mut jobs = Parallelism::simulated(jobs(PLANNED_FOR, request.jobs));
+    let mut jobs = Parallelism::simulated(jobs(PLANNED_FOR, options.jobs));
     if sweep.cells.iter().all(|cell| cell.backend != REAL.0) {
-        jobs.real = request.jobs.map_or(1, NonZeroUsize::get);
+        jobs.real = options.jobs.map_or(1, NonZeroUsize::get);
     }
     let runner = SweepRunner {
         sweep,
-        folder: &folder,
+        folder,
         jobs,
         progress: &progress,
-        replay: &|cell, seed| request.replay_of(cell, seed),
+        replay: &|cell, seed| options.replay_of_cell(cell, seed),
     };
-    let (samples, ended) = runner.carry_out_to_precision(&mut record);
-    if matches!(ended, Ok(Milestone::Ended)) {
+    let (samples, execution) = runner.carry_out_to_precision(&mut record);
+    if matches!(execution, Ok(Milestone::Ended)) {
         folder.finish().class(ErrorClass::File)?;
     }
-    let reported = say_sweep(&folder, &record, &samples, (request.say, length));
+    let report = summarise_sweep(folder, &record, &samples, options.format);
     if folder.is_unfinished() {
         tidemark_core::say!(
             "tidemark: the sweep is unfinished; to go on, repeat the command with --resume"
         );
     }
-    let cut = || {
+    let context = || {
         format!(
             "the sweep was cut short; {} has the runs that were complete",
             folder.path().display()
         )
     };
-    super::ended(ended.with_context(cut), reported)
+    combined_end(execution.with_context(context), report)
 }

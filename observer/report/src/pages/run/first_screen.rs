@@ -32,7 +32,6 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
             .map(on_page)
             .unwrap_or_default(),
         beside_figures: on_page(plot_over_time(figures, details)),
-        after_figures: Document::default(),
     });
     html! {
         header {

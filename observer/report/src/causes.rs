@@ -1,0 +1,320 @@
+//! Why reads were stale or fractured, why operations failed and why writes were lost: the measured causes, counted and in words.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use tidemark_metrics::catalog::LOST_WRITES;
+use tidemark_metrics::cause::{AnomalyCause, Cause, FailureCause, FailureReason};
+use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
+use tidemark_metrics::measured::{AnomalyCauseRow, Causes, FailureRow};
+use tidemark_metrics::multi_key::ReadAnomaly;
+use tidemark_metrics::sweep::RunSummary;
+use tidemark_stats::words::{count, counted};
+
+/// How often each cause of one kind of harm was found, the most frequent first.
+pub(crate) struct CauseCounts {
+    harm: Harm,
+    causes: Vec<CauseCount>,
+}
+
+/// What the observer finds causes for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Harm {
+    StaleReads,
+    Failures,
+    LostWrites,
+}
+
+/// How many reads or operations had one cause.
+struct CauseCount {
+    /// The cause as a clause that begins with "because", or stands in the place of one.
+    clause: String,
+    /// The cause in two or three words, for a table.
+    brief: &'static str,
+    count: u64,
+}
+
+impl Harm {
+    /// The harm whose causes explain a bad value of `figure`, if any does.
+    pub(crate) fn behind(figure: &FigureDefinition<'_>) -> Option<Self> {
+        match figure.subject() {
+            Subject::Staleness | Subject::Freshness => Some(Self::StaleReads),
+            Subject::Availability | Subject::Throughput => Some(Self::Failures),
+            Subject::LostWrites => Some(Self::LostWrites),
+            _ => None,
+        }
+    }
+
+    /// Counts the causes in all of these runs.
+    pub(crate) fn causes(self, runs: &BTreeMap<u64, RunSummary>) -> CauseCounts {
+        self.causes_within(FigureName::parse(""), runs)
+    }
+
+    /// Counts the causes in the site and the phase that `scope` is limited to.
+    pub(crate) fn causes_within(
+        self,
+        scope: FigureName<'_>,
+        runs: &BTreeMap<u64, RunSummary>,
+    ) -> CauseCounts {
+        let of_run = |run: &RunSummary| {
+            let events = |figure: &str| events_in(run, &FigureName { figure, ..scope }.to_string());
+            match self {
+                Self::StaleReads => {
+                    let of_cause =
+                        |cause: Cause| stale_reads(&run.causes, cause, events(&cause.figure()));
+                    Vec::from(Cause::ALL.map(of_cause))
+                }
+                // Only the table of the whole run has the reasons that nodes gave.
+                Self::Failures if scope.site.or(scope.phase).is_none() => Vec::from_iter(
+                    run.failures
+                        .iter()
+                        .map(|row| failures(&row.reason, row.operations)),
+                ),
+                Self::Failures => Vec::from(FailureCause::ALL.map(|cause| {
+                    let mut alike = run.failures.iter().filter(|row| row.reason.cause == cause);
+                    let reason = FailureReason {
+                        is_likely: alike.any(|row| row.reason.is_likely),
+                        ..FailureReason::new(cause, None)
+                    };
+                    failures(&reason, events(&cause.figure()))
+                })),
+                Self::LostWrites => lost_writes(events),
+            }
+        };
+        CauseCounts::new(self, runs.values().flat_map(of_run))
+    }
+}
+
+impl CauseCounts {
+    /// Adds up the counts of each cause, whichever fault was behind it. The report names the faults.
+    fn new(harm: Harm, counts: impl Iterator<Item = CauseCount>) -> Self {
+        let mut causes: Vec<CauseCount> = Vec::new();
+        for cause in counts.filter(|cause| cause.count > 0) {
+            match causes.iter_mut().find(|known| known.clause == cause.clause) {
+                Some(known) => known.count += cause.count,
+                None => causes.push(cause),
+            }
+        }
+        causes.sort_by_key(|cause| Reverse(cause.count));
+        Self { harm, causes }
+    }
+
+    /// The main causes in a few words each.
+    pub(crate) fn briefs(&self) -> impl Iterator<Item = &'static str> {
+        self.main().map(|cause| cause.brief)
+    }
+
+    /// A sentence like "1,373 of 1,385 stale reads happened because …". `None` if no cause was found.
+    pub(crate) fn sentence(&self) -> Option<String> {
+        let mut main = self.main();
+        let first = main.next()?;
+        let (nouns, verb) = match self.harm {
+            Harm::StaleReads => ("stale reads", "happened"),
+            Harm::Failures => ("failures", "happened"),
+            Harm::LostWrites => ("lost writes", "vanished"),
+        };
+        let all = counted(self.total(), nouns);
+        let second = main.map(|second| format!(", and {} {}", count(second.count), second.clause));
+        Some(format!(
+            "{} of {all} {verb} {}{}.",
+            count(first.count),
+            first.clause,
+            String::from_iter(second)
+        ))
+    }
+
+    /// The most frequent cause, and the next one if it is common too.
+    fn main(&self) -> impl Iterator<Item = &CauseCount> {
+        let total = self.total() as f64;
+        let second = self.causes.get(1);
+        let common = second.filter(|cause| cause.count as f64 >= COMMON * total);
+        self.causes.first().into_iter().chain(common)
+    }
+
+    fn total(&self) -> u64 {
+        self.causes.iter().map(|cause| cause.count).sum()
+    }
+
+    /// A line for each of the most frequent causes, and one for all the others.
+    fn lines(mut self) -> Vec<String> {
+        if self.causes.len() > MAX_LINES {
+            let others = self.causes.split_off(MAX_LINES - 1);
+            self.causes.push(CauseCount {
+                clause: "for other reasons, which the report lists".to_owned(),
+                brief: "",
+                count: others.iter().map(|other| other.count).sum(),
+            });
+        }
+        let verb = if self.harm == Harm::Failures {
+            " failed"
+        } else {
+            ""
+        };
+        let line = |cause: &CauseCount| format!("{}{verb} {}", count(cause.count), cause.clause);
+        self.causes.iter().map(line).collect()
+    }
+}
+
+/// Lines like "129 because the write was still on its way to the replica", the most frequent cause first.
+pub(crate) fn of_stale_reads(causes: &Causes) -> Vec<String> {
+    let counts = (causes.rows.iter()).map(|row| stale_reads(causes, row.cause, row.reads));
+    CauseCounts::new(Harm::StaleReads, counts).lines()
+}
+
+/// Lines like "383 failed because too few replicas could be reached", the most frequent cause first.
+pub(crate) fn of_failures(rows: &[FailureRow]) -> Vec<String> {
+    let counts = rows.iter().map(|row| failures(&row.reason, row.operations));
+    CauseCounts::new(Harm::Failures, counts).lines()
+}
+
+/// Like [`of_stale_reads`], for reads that were fractured or were not a causal snapshot.
+pub(crate) fn of_anomalies(rows: &[AnomalyCauseRow]) -> Vec<String> {
+    let counts = rows.iter().map(|row| CauseCount {
+        clause: format!("because {}", anomaly_cause(row.example.cause)),
+        brief: "",
+        count: row.reads,
+    });
+    CauseCounts::new(Harm::StaleReads, counts).lines()
+}
+
+/// The number of events behind a run's share or count with this `name`; 0 if the run lacks that figure.
+pub(crate) fn events_in(run: &RunSummary, name: &str) -> u64 {
+    let events = FigureDefinition::named(name).and_then(|figure| {
+        let (value, observations) = run.value(&figure);
+        let base = if figure.unit == Unit::Share {
+            observations
+        } else {
+            1
+        };
+        Some((value? * base as f64).round() as u64)
+    });
+    events.unwrap_or(0)
+}
+
+fn stale_reads(causes: &Causes, cause: Cause, count: u64) -> CauseCount {
+    let clause = match cause {
+        // Another store reports no messages, so most of its stale reads have no visible cause.
+        Cause::Unmatched if causes.is_likely => "while no network fault was in force".to_owned(),
+        _ if causes.is_likely => format!("probably because {}", stale_read_cause(cause)),
+        _ => format!("because {}", stale_read_cause(cause)),
+    };
+    let brief = match cause {
+        Cause::Dropped => "write lost in transit",
+        Cause::InFlight => "write still in flight",
+        Cause::Fallback => "stand-in lacked write",
+        Cause::Unmatched if !causes.is_likely => "unknown",
+        _ => causes.words(cause),
+    };
+    CauseCount {
+        clause,
+        brief,
+        count,
+    }
+}
+
+fn failures(reason: &FailureReason, count: u64) -> CauseCount {
+    CauseCount {
+        clause: failure_reason(reason),
+        brief: reason.cause.words(),
+        count,
+    }
+}
+
+/// The ways in which writes were lost. `events` gives the number of writes behind a figure.
+fn lost_writes(events: impl Fn(&str) -> u64) -> Vec<CauseCount> {
+    let with_storage = events("lost_with_storage");
+    let overwritten = events("overwritten_unseen");
+    let others = events(LOST_WRITES).saturating_sub(with_storage + overwritten);
+    let cause = |clause: &str, brief, count| CauseCount {
+        clause: clause.to_owned(),
+        brief,
+        count,
+    };
+    vec![
+        cause(
+            "because a node's storage did not keep them through a fault",
+            "gone from storage",
+            with_storage,
+        ),
+        cause(
+            "because a client overwrote them without having seen them",
+            "overwritten unseen",
+            overwritten,
+        ),
+        cause("in a way that the history does not show", "unknown", others),
+    ]
+}
+
+/// Why operations failed, as a clause that begins with "because" or "probably because".
+pub(crate) fn failure_reason(reason: &FailureReason) -> String {
+    match reason {
+        _ if let Some(refusal) = &reason.refusal => {
+            let probably = if reason.is_likely { "probably " } else { "" };
+            format!("{probably}because a node refused: “{refusal}”")
+        }
+        _ if reason.is_at_relay => format!("because {NO_RELAY}"),
+        _ if reason.is_likely => format!("probably because {}", failure_cause(reason.cause)),
+        _ => format!("because {}", failure_cause(reason.cause)),
+    }
+}
+
+/// A cause as a clause that can follow "because". "The replica" is the one that answered the read.
+pub(crate) const fn stale_read_cause(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Cut => "a partition kept the write from the replica",
+        Cause::Down => "the replica was down when the write was sent",
+        Cause::Paused => "the replica was paused when the write arrived",
+        Cause::RestartedWithout => "the replica had restarted without the write",
+        Cause::SkewedClock => "a wrong clock made the write look too old",
+        Cause::Dropped => "the network lost the write on its way to the replica",
+        Cause::Delayed => "a fault delayed the write on its way to the replica",
+        Cause::HintDropped => "the hint that held the write was dropped or expired",
+        Cause::HintPending => "the hint that held the write was not yet delivered",
+        Cause::Fallback => "a stand-in for a replica answered, and lacked the write",
+        Cause::Collected => "the tombstone of a delete had been removed",
+        Cause::Several => "several causes came together",
+        Cause::InFlight => "the write was still on its way to the replica",
+        Cause::Unmatched => "of something that the history does not show",
+    }
+}
+
+/// A cause as a clause that can follow "because".
+const fn failure_cause(cause: FailureCause) -> &'static str {
+    match cause {
+        FailureCause::NodeDown => "the node that the client asked was down",
+        FailureCause::NodeCutOff => "the client was cut off from its node",
+        FailureCause::NoCoordinator => "the coordinator or leader was down or cut off",
+        FailureCause::NoQuorum => "too few replicas could be reached",
+        FailureCause::MessageLost => "the network lost a message",
+        FailureCause::MessageExpired => "a wrong clock made a message look expired",
+        FailureCause::CallRejected => "a fault reset or rejected the call",
+        FailureCause::Refused => "the node refused the request",
+        FailureCause::TooSlow => "the answer came too late",
+        FailureCause::Several => "several causes came together",
+        FailureCause::Unexplained => "of something that the history does not show",
+    }
+}
+
+/// A cause as a clause that can follow "because". "The write" is the one that the read lacked.
+pub(crate) const fn anomaly_cause(cause: AnomalyCause) -> &'static str {
+    match cause {
+        AnomalyCause::Replica(cause) => stale_read_cause(cause),
+        AnomalyCause::PartFailed => "the write had failed or timed out for that key",
+        AnomalyCause::WriteUnderWay => "the key was read while the write was still under way",
+        AnomalyCause::ConcurrentWrites => "the keys showed concurrent writes in different orders",
+    }
+}
+
+/// Says why no read of a run could have had this anomaly.
+pub(crate) const fn no_chance_of(anomaly: ReadAnomaly) -> &'static str {
+    match anomaly {
+        ReadAnomaly::Fractured => "no read returned a write that also wrote another of its keys",
+        ReadAnomaly::NonSnapshot => "no multi-key read returned a write that depends on another",
+    }
+}
+
+/// Why a write failed whose relay was down or cut off, as a clause that can follow "because".
+const NO_RELAY: &str = "the relay in another site was down or cut off";
+/// How many lines the causes of one figure may take.
+const MAX_LINES: usize = 3;
+/// A second cause is named if at least this share of the cases has it.
+const COMMON: f64 = 0.25;

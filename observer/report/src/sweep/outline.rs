@@ -1,0 +1,240 @@
+//! The outline of a sweep. It is the summary in the terminal, and its answer opens the report.
+
+use super::{SweepOverview, chapters, choices, matrix, prediction, setup};
+use crate::causes::Harm;
+use crate::document::{Block, Document, Tone};
+use crate::outline::findings::{ShownValues, of_damage};
+use crate::outline::{NextStep, Outline, Verbosity};
+use crate::setup::Setup;
+use crate::table::Table;
+use crate::uncertainty::value_of_runs;
+use crate::{findings, theory};
+use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::metric::multi_key;
+use tidemark_metrics::oracle::Verdict;
+use tidemark_metrics::sweep::parity;
+use tidemark_metrics::sweep::shown::ShownFigures;
+use tidemark_metrics::sweep::words::{denominator, label};
+use tidemark_stats::words::none;
+
+/// What the tables of a sweep's summary are made from.
+#[derive(Clone, Copy)]
+pub(super) struct Answer<'a> {
+    pub(super) sweep: SweepOverview<'a>,
+    pub(super) figures: &'a ShownFigures<'a>,
+    /// The figures that were asked for, or else a few main ones.
+    pub(super) shown: &'a [FigureDefinition<'a>],
+    pub(super) verbosity: Verbosity,
+}
+
+impl<'a> SweepOverview<'a> {
+    /// The summary of the sweep.
+    #[must_use]
+    pub fn outline(self, verbosity: Verbosity) -> Outline<'a> {
+        let figures = ShownFigures::new(self.figures, &self.preface.doubts);
+        let mut outline = self.brief_outline(&figures, verbosity);
+        if verbosity == Verbosity::Whole {
+            outline
+                .appendix
+                .add(Block::Setup(setup::rows(&figures, self.preface)));
+            outline
+                .appendix
+                .append(chapters::all_cells(&figures, &self.shown_figures()));
+            outline.appendix.append(prediction::tables(&figures));
+            outline.appendix.say(Tone::Note, self.notes());
+            outline.appendix.add(Block::Claims(&self.preface.verdict));
+            outline
+                .next_steps
+                .push(NextStep::new("replay", &self.manifest.replay));
+        }
+        outline
+    }
+
+    /// The first screen of the report: the whole set-up, whatever is wrong or was not judged, and the answer of the summary.
+    pub(crate) fn opening(self, figures: &ShownFigures<'_>) -> Document<'a> {
+        let mut outline = self.brief_outline(figures, Verbosity::Brief);
+        // The report has its own list of claims, and its own chapter with every row.
+        outline.verdict.clear();
+        for remark in &mut outline.legend {
+            *remark = remark.replace("--verbose shows", "the chapter Results has");
+        }
+        let mut document = Document::from_iter([
+            Block::Setup(setup::rows(figures, self.preface)),
+            Block::Problems(&self.preface.verdict),
+        ]);
+        document.append(outline.answer());
+        document.append(outline.appendix);
+        document.say(Tone::Note, self.notes());
+        document
+    }
+
+    fn brief_outline(self, figures: &ShownFigures<'_>, verbosity: Verbosity) -> Outline<'a> {
+        let facts = &figures.facts;
+        let preface = self.preface;
+        let shown = self.shown_figures();
+        let mut outline = Outline::of_verdict(&preface.verdict);
+        outline.question.clone_from(if facts.question.is_empty() {
+            &facts.plan
+        } else {
+            &facts.question
+        });
+        outline.runs = setup::runs(figures, preface);
+        outline.setup = Setup::shared(&Vec::from_iter(
+            preface.setups.iter().filter(|setup| setup.is_known()),
+        ))
+        .brief(&self.manifest.changes);
+
+        let answer = Answer {
+            sweep: self,
+            figures,
+            shown: &shown,
+            verbosity,
+        };
+        match figures.choices() {
+            Some(choices) => choices::add_table(&mut outline, answer, &choices),
+            None => matrix::add_table(&mut outline, answer),
+        }
+        outline.tables.extend(prediction::errors(figures));
+        outline.legend.extend(answer.gaps());
+
+        let cells = Vec::from_iter((0..facts.cells.len()).map(|cell| self.cell(cell)));
+        outline.findings.extend(of_damage(&cells));
+        // If the back-ends are not shown to be equivalent, the claim about them already has this sentence.
+        if let Some((result, sentence)) = parity(figures)
+            && (result == Verdict::Holds || preface.verdict.claims().is_empty())
+        {
+            outline.findings.push(format!("Back-ends: {sentence}."));
+        }
+        outline
+            .findings
+            .extend(preface.precision.iter().flatten().cloned());
+        outline.cautions.extend_from_slice(&preface.warnings);
+        outline.cautions.extend(findings::dev_build_warning(
+            preface.has_dev_build_times,
+            &shown,
+        ));
+        outline
+            .cautions
+            .extend(prediction::broken_assumptions(figures));
+        // Cells that were run separately have the intervals of their own runs.
+        if figures.runs.iter().max() == Some(&1) && facts.cells.len() > 1 && !facts.independent {
+            outline.cautions.push(ONE_SEED.to_owned());
+        }
+
+        outline.appendix = theory::section(&figures.oracles, verbosity.most_rows(MAX_ORACLES));
+        outline
+            .next_steps
+            .push(NextStep::report(&self.manifest.folder));
+        let example = answer
+            .worst_for(Harm::StaleReads)
+            .and_then(|cell| preface.examples.get(cell)?.clone());
+        outline.next_steps.extend(example);
+        outline
+    }
+
+    /// The figures of `report` and of the goals, or else the main ones that the sweep has.
+    fn shown_figures(self) -> Vec<FigureDefinition<'a>> {
+        let mut figures = self.figures.facts.asked_with_goals();
+        if figures.is_empty() {
+            figures = self.figures.leading();
+            figures.truncate(MAX_MAIN_FIGURES);
+        }
+        figures
+    }
+
+    fn notes(self) -> Vec<String> {
+        let mut notes = self.preface.notes.clone();
+        if self.figures.has(multi_key::AVAILABILITY) {
+            notes.push(multi_key::HOW_KEYS_COUNT.to_owned());
+        }
+        notes
+    }
+}
+
+impl<'a> Answer<'a> {
+    /// The text of a figure in a cell, as a goal on it would be judged.
+    pub(super) fn text(
+        self,
+        cell: usize,
+        figure: FigureDefinition<'a>,
+        values: &mut ShownValues<'a>,
+    ) -> String {
+        let found = self.figures.figure(cell, figure.name);
+        let text = found.map_or_else(none, |found| value_of_runs(found) + &denominator(found));
+        values.show(figure, self.figures.doubt(cell, figure.name), text)
+    }
+
+    /// Adds a column with the main causes of stale reads, and one with those of failures. `rows` has the cells of each row.
+    pub(super) fn add_causes(self, table: &mut Table, rows: &[Vec<usize>]) {
+        for (harm, head) in [
+            (Harm::StaleReads, "why reads were stale"),
+            (Harm::Failures, "why operations failed"),
+        ] {
+            let of_row = |cells: &Vec<usize>| {
+                let mut briefs = Vec::new();
+                let cells = cells.iter().map(|cell| self.sweep.cell(*cell));
+                for cell in cells.filter(|cell| cell.needs_causes(harm, self.shown)) {
+                    let causes = harm.causes(cell.runs);
+                    let new =
+                        Vec::from_iter(causes.briefs().filter(|brief| !briefs.contains(brief)));
+                    briefs.extend(new);
+                }
+                briefs.join(", ")
+            };
+            table.add_column(head, rows.iter().map(of_row).collect());
+        }
+    }
+
+    /// Sentences on the causes in the cell with most stale reads, and in the one with most failures.
+    pub(super) fn worst_causes(self) -> impl Iterator<Item = String> {
+        let sentence = move |harm| {
+            self.sweep
+                .cell(self.worst_for(harm)?)
+                .causes(harm, self.shown)
+        };
+        [Harm::StaleReads, Harm::Failures]
+            .into_iter()
+            .filter_map(sentence)
+    }
+
+    /// The cell that suffered most from a harm; `None` if the harm has no bearing on what is shown.
+    fn worst_for(self, harm: Harm) -> Option<usize> {
+        let figure = if harm == Harm::Failures {
+            "availability"
+        } else {
+            "stale"
+        };
+        let cell = self.figures.worst_cell(&FigureDefinition::named(figure)?)?;
+        let runs = self.sweep.cell(cell);
+        runs.needs_causes(harm, self.shown).then_some(cell)
+    }
+
+    /// A sentence for each figure that no run has. The verdict explains the figure of a goal.
+    fn gaps(self) -> Vec<String> {
+        let has_goal = |name| {
+            let mut oracles = self.figures.facts.oracles.iter();
+            oracles.any(|oracle| oracle.goal && oracle.metric == name)
+        };
+        let missing = (self.shown.iter())
+            .filter(|figure| !self.figures.has(figure.name) && !has_goal(figure.name));
+        Vec::from_iter(missing.map(|figure| format!("No run has a value for {}.", label(figure))))
+    }
+}
+
+/// The mark of the worst of these verdicts, with a space after it. Empty without any.
+pub(super) fn mark(verdicts: impl Iterator<Item = Verdict>) -> &'static str {
+    match verdicts.max_by_key(tidemark_stats::inequality::severity) {
+        Some(Verdict::Holds) => "✓ ",
+        Some(Verdict::Fails) => "✗ ",
+        Some(Verdict::Unknown) => "? ",
+        None => "",
+    }
+}
+
+const MAX_MAIN_FIGURES: usize = 3;
+const MAX_ORACLES: usize = 8;
+const ONE_SEED: &str =
+    "One seed cannot tell a difference from chance. Add --seeds 10 or --precision 10%.";
+
+#[cfg(test)]
+mod tests;
