@@ -16,6 +16,7 @@ mod machines;
 mod message_numbers;
 mod negative;
 mod newest_result;
+mod outlines;
 mod overload;
 mod planned_changes;
 mod plotted_numbers;

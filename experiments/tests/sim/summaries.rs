@@ -20,15 +20,15 @@ fn a_question_cannot_steer_the_terminal() {
 #[test]
 fn a_run_explains_its_count_of_operations() {
     let bench = Workbench::with_plan(SHORT);
-    let said = spaced(&bench.says("run plan.toml --set network=[]", 0));
+    let said = spaced(&bench.says("run plan.toml --set network=[] --verbose", 0));
     let counted = &bench.row("whole", "availability")["count"];
     let reason = format!("the figures count {counted}, because the read before a write counts too");
     assert!(said.contains(&reason), "{said}");
 }
 
-/// If this fails, the latency of a few survivors passes for that of a cell, or nothing names the setting that refused the others.
+/// If this fails, the latency of a few survivors passes for that of a cell.
 #[test]
-fn a_lean_sweep_shows_failures_beside_the_latency_and_names_the_shedding() {
+fn a_lean_sweep_shows_failures_beside_the_latency() {
     let bench = Workbench::with_plan(
         "duration = '1500ms'
         settle = '100ms'
@@ -49,18 +49,16 @@ fn a_lean_sweep_shows_failures_beside_the_latency_and_names_the_shedding() {
         [false, true],
         "{said}"
     );
-    let warning = "in “rate = 3000” for lack of capacity. Unless they had no room for the data, they shed load because of admission.policy = \"controlled-delay\".";
-    assert!(spaced(&said).contains(warning), "{said}");
 
     // Without a latency in the table, a sentence tells of the failures.
     let said = bench.says("observe --report stale", 0);
     assert!(
-        said.contains("Failures are most common in “rate = 3000”"),
+        said.contains("In “rate = 3000”, ") && said.contains("% of the operations failed"),
         "{said}"
     );
 }
 
-/// If this fails, a summary blames one of two equal cells for their failures, or credits hints that no node keeps.
+/// If this fails, a summary credits hints that no node keeps.
 #[test]
 fn a_summary_suggests_no_cause_that_does_not_exist() {
     let bench = Workbench::with_plan(
@@ -72,9 +70,7 @@ fn a_summary_suggests_no_cause_that_does_not_exist() {
         fault = [{ at = '1s', crash = 'n2' }]",
     );
     let said = spaced(&bench.says("run plan.toml --vary settle=1s,2s", 0));
-    for part in ["In each cell, ", "hinted handoff (idle"] {
-        assert!(said.contains(part), "{part}: {said}");
-    }
+    assert!(said.contains("hinted handoff (idle"), "{said}");
     for keeper in [
         "membership={kind='swim',period='100ms',rtt='30ms'}",
         "replication.missed_write=hint",
@@ -101,10 +97,10 @@ fn cassandra_lets_a_closed_loop_wait() {
         client = { count = 200, arrivals = 'closed' }
         sim.service = '1ms'",
     );
-    assert!(!bench.says("run busy.toml", 0).contains("admission"));
+    assert!(!bench.says("run busy.toml", 0).contains("refused"));
     assert!(bench.figure("whole", "availability") > 0.999);
     let said = bench.says("run busy.toml --set admission.policy=controlled-delay", 0);
-    assert!(said.contains("admission.policy"), "{said}");
+    assert!(spaced(&said).contains("refused"), "{said}");
 }
 
 /// If this fails, a mark and `differences.csv` disagree about whether chance can explain a difference.

@@ -8,7 +8,7 @@ use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
 use tidemark_metrics::measured::{AnomalyCauseRow, Causes, FailureRow};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_metrics::sweep::RunSummary;
-use tidemark_stats::words::{count, counted};
+use tidemark_stats::words::{count, counted, sentence};
 
 /// How often each cause of one kind of harm was found, the most frequent first.
 pub(crate) struct CauseCounts {
@@ -105,6 +105,11 @@ impl CauseCounts {
 
     /// A sentence like "1,373 of 1,385 stale reads happened because …". `None` if no cause was found.
     pub(crate) fn sentence(&self) -> Option<String> {
+        self.statement().map(|statement| sentence(&statement))
+    }
+
+    /// Like [`Self::sentence`], in lower case and without a full stop.
+    pub(crate) fn statement(&self) -> Option<String> {
         let mut main = self.main();
         let first = main.next()?;
         let (nouns, verb) = match self.harm {
@@ -114,9 +119,13 @@ impl CauseCounts {
         };
         let all = counted(self.total(), nouns);
         let second = main.map(|second| format!(", and {} {}", count(second.count), second.clause));
+        let cases = match self.total() {
+            1 => all,
+            total if total == first.count => format!("all {all}"),
+            _ => format!("{} of {all}", count(first.count)),
+        };
         Some(format!(
-            "{} of {all} {verb} {}{}.",
-            count(first.count),
+            "{cases} {verb} {}{}",
             first.clause,
             String::from_iter(second)
         ))
@@ -198,9 +207,9 @@ fn stale_reads(causes: &Causes, cause: Cause, count: u64) -> CauseCount {
         _ => format!("because {}", stale_read_cause(cause)),
     };
     let brief = match cause {
-        Cause::Dropped => "write lost in transit",
-        Cause::InFlight => "write still in flight",
-        Cause::Fallback => "stand-in lacked write",
+        Cause::Dropped => "message lost",
+        Cause::InFlight => "write in flight",
+        Cause::Fallback => "stand-in answered",
         Cause::Unmatched if !causes.is_likely => "unknown",
         _ => causes.words(cause),
     };

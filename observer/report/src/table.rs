@@ -18,6 +18,8 @@ pub(crate) struct Head {
     /// A heading that spans this column and its neighbours, above their own names. Empty if the column has no such heading.
     pub(crate) block: String,
     pub(crate) name: String,
+    /// True if the column holds words, which are aligned on the left, and not numbers.
+    pub(crate) is_text: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,8 +75,8 @@ impl Table {
         rows: impl IntoIterator<Item = Row>,
     ) -> Self {
         let head = |name: S| Head {
-            block: String::new(),
             name: name.into(),
+            ..Head::default()
         };
         Self {
             heads: heads.into_iter().map(head).collect(),
@@ -82,14 +84,15 @@ impl Table {
         }
     }
 
-    /// Adds a last column, which has one of the `texts` in each row that is no title. Adds nothing if all of them are empty.
+    /// Adds a last column of words, which has one of the `texts` in each row that is no title. Adds nothing if all of them are empty.
     pub(crate) fn add_column(&mut self, head: &str, texts: Vec<String>) {
         if texts.iter().all(String::is_empty) {
             return;
         }
         self.heads.push(Head {
-            block: String::new(),
             name: head.to_owned(),
+            is_text: true,
+            ..Head::default()
         });
         let rows = self
             .rows

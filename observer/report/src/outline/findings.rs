@@ -31,16 +31,16 @@ impl CellRuns<'_> {
 
     /// The sentence on the main causes of a harm; `None` if it did not occur, or is not [needed](Self::needs_causes).
     pub(crate) fn causes(&self, harm: Harm, shown: &[FigureDefinition<'_>]) -> Option<String> {
-        let causes = harm.causes(self.runs).sentence();
-        let causes = causes.filter(|_| self.needs_causes(harm, shown))?;
-        let shows_availability = shown.iter().any(|figure| figure.name == AVAILABILITY);
-        Some(match self.notable_failures() {
-            Some(failed) if harm == Harm::Failures && !shows_availability => {
-                let share = self.placed(&format!("{} of the operations failed.", percent(failed)));
-                format!("{share} {causes}")
-            }
-            Some(_) | None => self.placed(&causes),
-        })
+        if !self.needs_causes(harm, shown) {
+            return None;
+        }
+        // Without the availability, nothing else tells that the figures cover only a part of the operations.
+        let is_hidden =
+            harm == Harm::Failures && shown.iter().all(|figure| figure.name != AVAILABILITY);
+        let failed = self.notable_failures().filter(|_| is_hidden);
+        let share = failed.map(|failed| format!("{} of the operations failed", percent(failed)));
+        let parts = Vec::from_iter(share.into_iter().chain(harm.causes(self.runs).statement()));
+        (!parts.is_empty()).then(|| self.placed(&parts.join("; ")))
     }
 
     /// The number of times that a figure's event occurred in all runs, and the number of its observations.
@@ -64,11 +64,11 @@ impl CellRuns<'_> {
         notable_failures((all > 0).then(|| served as f64 / all as f64))
     }
 
-    /// Puts the cell's name before a sentence that begins with a number.
-    fn placed(&self, sentence: &str) -> String {
+    /// Makes a sentence of a statement about this cell.
+    fn placed(&self, statement: &str) -> String {
         match self.label {
-            "" => sentence.to_owned(),
-            label => format!("In “{label}”, {sentence}"),
+            "" => sentence(statement),
+            label => format!("In “{label}”, {statement}."),
         }
     }
 }
@@ -87,7 +87,7 @@ pub(crate) fn of_damage(cells: &[CellRuns<'_>]) -> Vec<String> {
         };
         let verb = if lost == 1 { "was" } else { "were" };
         let all = counted(all, "acknowledged writes");
-        sentences.push(cell.placed(&format!("{}{least} of {all} {verb} lost.", count(lost))));
+        sentences.push(cell.placed(&format!("{}{least} of {all} {verb} lost", count(lost))));
         sentences.extend(Harm::LostWrites.causes(cell.runs).sentence());
     }
 
@@ -106,7 +106,7 @@ pub(crate) fn of_damage(cells: &[CellRuns<'_>]) -> Vec<String> {
                 String::new()
             };
             let text = format!("{}: {}{base}", figure.about(), count(found));
-            sentences.push(sentence(&cell.placed(&text)));
+            sentences.push(cell.placed(&text));
         }
     }
     sentences

@@ -256,7 +256,11 @@ impl<'a> RunOverview<'a> {
         let figures = self.figures;
         let phases = figures.phases.iter().filter(|_| figures.phases.len() > 1);
         let of_phase = |phase: &'a PhaseFigures| Scope {
-            label: phase.label(),
+            label: if phase.name == "quiet" && !phase.fault {
+                "before the faults".to_owned()
+            } else {
+                phase.label()
+            },
             site: None,
             phase: Some(&phase.name),
         };

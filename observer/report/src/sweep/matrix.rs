@@ -35,7 +35,7 @@ pub(super) fn add_table(outline: &mut Outline<'_>, answer: Answer<'_>) {
         (
             table,
             if is_grouped {
-                "the first row of its group, and that than the top row"
+                "its group's first row; first rows, than the top row"
             } else {
                 "the top row"
             },
@@ -86,6 +86,7 @@ fn grid<'a>(answer: Answer<'a>, values: &mut ShownValues<'a>) -> Option<Table> {
         table.heads.extend((0..width).map(|column| Head {
             block: figure.about(),
             name: case_name(&facts.axes[across], column),
+            is_text: false,
         }));
     }
     let mut rows = Vec::new();
@@ -261,9 +262,9 @@ fn contributions(answer: Answer<'_>, axes: usize) -> Vec<String> {
                 let [before, after] = [cell_with(facts, &cases)?, cell]
                     .map(|cell| answer.text(cell, *figure, &mut ShownValues::default()));
                 Some(format!(
-                    "matters most in “{}”: {before} → {after} {}",
-                    found.among.as_ref()?,
-                    label(figure)
+                    "changes {} most in “{}”: from {before} to {after}",
+                    label(figure),
+                    found.among.as_ref()?
                 ))
             });
             let effect = effect

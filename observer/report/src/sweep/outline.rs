@@ -7,6 +7,7 @@ use crate::outline::findings::{ShownValues, of_damage};
 use crate::outline::{NextStep, Outline, Verbosity};
 use crate::setup::Setup;
 use crate::table::Table;
+use crate::terminal::TABLE_WIDTH;
 use crate::uncertainty::value_of_runs;
 use crate::{findings, theory};
 use tidemark_metrics::definition::FigureDefinition;
@@ -166,6 +167,19 @@ impl<'a> Answer<'a> {
 
     /// Adds a column with the main causes of stale reads, and one with those of failures. `rows` has the cells of each row.
     pub(super) fn add_causes(self, table: &mut Table, rows: &[Vec<usize>]) {
+        let parts = |table: &Table| table.fitting_parts(TABLE_WIDTH).len();
+        let [first_only, all] =
+            [1, usize::MAX].map(|most| self.with_causes(table.clone(), rows, most));
+        // A second cause is not worth a second table.
+        *table = if parts(&all) > parts(&first_only) {
+            first_only
+        } else {
+            all
+        };
+    }
+
+    /// Returns the table with the columns of [`Self::add_causes`], in which each cell has at most `most` causes.
+    fn with_causes(self, mut table: Table, rows: &[Vec<usize>], most: usize) -> Table {
         for (harm, head) in [
             (Harm::StaleReads, "why reads were stale"),
             (Harm::Failures, "why operations failed"),
@@ -175,14 +189,19 @@ impl<'a> Answer<'a> {
                 let cells = cells.iter().map(|cell| self.sweep.cell(*cell));
                 for cell in cells.filter(|cell| cell.needs_causes(harm, self.shown)) {
                     let causes = harm.causes(cell.runs);
-                    let new =
-                        Vec::from_iter(causes.briefs().filter(|brief| !briefs.contains(brief)));
+                    let new = Vec::from_iter(
+                        causes
+                            .briefs()
+                            .take(most)
+                            .filter(|brief| !briefs.contains(brief)),
+                    );
                     briefs.extend(new);
                 }
                 briefs.join(", ")
             };
             table.add_column(head, rows.iter().map(of_row).collect());
         }
+        table
     }
 
     /// Sentences on the causes in the cell with most stale reads, and in the one with most failures.

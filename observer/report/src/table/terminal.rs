@@ -72,6 +72,7 @@ struct Column {
     value_width: usize,
     mark_width: usize,
     remark_width: usize,
+    is_text: bool,
 }
 
 impl<'a> Layout<'a> {
@@ -222,16 +223,25 @@ impl Column {
             value_width: value_width + (width - cells_width),
             mark_width,
             remark_width,
+            is_text: head.is_text,
         }
     }
 
     /// Pads one line of the column's heading. The line is right-aligned with the values and their marks, unless it is too long for that.
     fn head(&self, line: &str) -> String {
-        let aligned = format!("{line:>0$}", self.value_width + self.mark_width);
+        let right_edge = if self.is_text {
+            0
+        } else {
+            self.value_width + self.mark_width
+        };
+        let aligned = format!("{line:>right_edge$}");
         format!("{aligned:0$}", self.width)
     }
 
     fn value(&self, cell: &Cell, style: ColourMode) -> String {
+        if self.is_text {
+            return format!("{:1$}", cell.text, self.width);
+        }
         let after = |text: &str, room: usize| match room {
             0 => String::new(),
             _ => format!(" {text:0$}", room - 1),

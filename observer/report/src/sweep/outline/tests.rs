@@ -134,7 +134,7 @@ fn a_large_sweep_keeps_its_worst_cell() {
     let said = text(with_axes(&[4, 5, 3]), &samples);
     for part in [
         "with c1 50.0% ▲",
-        "“c1” matters most in “a3 · b4”: 1% → 50.0% stale reads.",
+        "“c1” changes stale reads most in “a3 · b4”: from 1% to 50.0%.",
         "“c2” makes no significant difference to stale reads.",
     ] {
         assert!(said.contains(part), "{part}: {said}");
@@ -159,7 +159,7 @@ fn each_cell_has_the_main_causes_of_its_stale_reads() {
         &vec![cell(0.01, 0.1), cell(0.05, 0.9), cell(0.02, 0.4)],
     );
     for part in [
-        "a0 1% write still in flight a1 5% ▲ stand-in lacked write a2 2% ▲ write still in flight, stand-in lacked write",
+        "a0 1% write in flight a1 5% ▲ stand-in answered a2 2% ▲ write in flight, stand-in answered",
         "In “a1”, 27,000 of 30,000 stale reads happened because a stand-in for a replica answered, and lacked the write.",
     ] {
         assert!(said.contains(part), "{part}: {said}");
