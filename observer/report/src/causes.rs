@@ -228,7 +228,7 @@ fn failures(reason: &FailureReason, count: u64) -> CauseCount {
     }
 }
 
-/// The ways in which writes were lost. `events` gives the number of writes behind a figure.
+/// The ways in which writes were lost; empty if none is known. `events` gives the number of writes behind a figure.
 fn lost_writes(events: impl Fn(&str) -> u64) -> Vec<CauseCount> {
     let with_storage = events("lost_with_storage");
     let overwritten = events("overwritten_unseen");
@@ -238,6 +238,9 @@ fn lost_writes(events: impl Fn(&str) -> u64) -> Vec<CauseCount> {
         brief,
         count,
     };
+    if with_storage + overwritten == 0 {
+        return Vec::new();
+    }
     vec![
         cause(
             "because a node's storage did not keep them through a fault",

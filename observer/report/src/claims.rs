@@ -322,7 +322,11 @@ fn any_choice_claim(choices: &ChoiceTable<'_>, verdict: &Verdict) -> Option<Clai
         None => Status::broken("no choice meets all goals"),
     };
     let mut claim = Claim::new("a choice meets all goals", ClaimKind::Bound, status);
-    claim.judged.text = (!met.is_empty()).then(|| choices.quoted(&met));
+    claim.judged.text = Some(if met.is_empty() {
+        "none does".to_owned()
+    } else {
+        choices.quoted(&met)
+    });
     Some(claim)
 }
 

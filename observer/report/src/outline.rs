@@ -105,10 +105,14 @@ impl Outline<'_> {
         document.add(Block::TableRemarks(self.legend.clone()));
 
         // A goal that was missed has its own cause beside it.
+        let details = Vec::from_iter(self.verdict.iter().flat_map(|ended| &ended.details));
         let is_in_verdict = |finding: &String| {
-            self.verdict
-                .iter()
-                .any(|ended| ended.details.contains(finding))
+            // The finding may begin with the name of its cell.
+            let finding = finding.to_lowercase();
+            details.iter().any(|detail| {
+                finding == detail.to_lowercase()
+                    || finding.ends_with(&format!("”, {}", detail.to_lowercase()))
+            })
         };
         document.say(
             Tone::Plain,

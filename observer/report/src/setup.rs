@@ -4,7 +4,7 @@ use crate::style::{ColourMode, DIM, hanging};
 use crate::terms::linked;
 use maud::{Markup, Render, html};
 use tidemark_metrics::measured::Figures;
-use tidemark_stats::words::seconds;
+use tidemark_stats::words::{SPACE, seconds};
 
 /// The set-up of one run in words. Each part is a list of phrases, so that a sweep can tell which of them vary.
 ///
@@ -64,9 +64,10 @@ impl Setup {
         *self != Self::default()
     }
 
-    /// The store and the repair that `all` set-ups have in common, and the faults of the first. A fault that others lack is marked.
+    /// The store and the repair that `all` set-ups have in common, and the faults of the last, because the first is often a control
+    /// without any effect. A fault that others lack is marked, or left out if they have fewer faults.
     pub(crate) fn shared(all: &[&Self]) -> Self {
-        let Some(first) = all.first() else {
+        let Some((first, last)) = all.first().zip(all.last()) else {
             return Self::default();
         };
         let mut store = first.store.clone();
@@ -74,12 +75,16 @@ impl Setup {
         let has_same_repair = all.iter().all(|other| other.repair == first.repair);
         let marked = |fault: &String| {
             let is_shared = all.iter().all(|other| other.faults.contains(fault));
-            format!("{fault}{}", if is_shared { "" } else { VARIED })
+            let is_varied = all
+                .iter()
+                .all(|other| other.faults.len() == last.faults.len());
+            (is_shared || is_varied)
+                .then(|| format!("{fault}{}", if is_shared { "" } else { VARIED }))
         };
         Self {
             store,
             repair: first.repair.clone().filter(|_| has_same_repair),
-            faults: first.faults.iter().map(marked).collect(),
+            faults: last.faults.iter().filter_map(marked).collect(),
             ..Self::default()
         }
     }
@@ -93,7 +98,12 @@ impl Setup {
         let mut store = vec![self.store.join(", ")];
         store.extend(repair);
         let mut lines = vec![store.join("; ")];
-        lines.extend_from_slice(changes);
+        // A line does not break between a key and its value.
+        lines.extend(
+            changes
+                .iter()
+                .map(|line| line.replace(" = ", &format!("{SPACE}={SPACE}"))),
+        );
         lines.push(shortened(&self.faults).join("; "));
         lines.retain(|line| !line.is_empty());
         lines

@@ -83,14 +83,19 @@ impl Conclusion {
             ClaimSource::Limit => "comparisons",
             ClaimSource::Goal | ClaimSource::Promise | ClaimSource::Check => "cells",
         };
+        let is_as_bad =
+            |entry: &&ClaimEntry| entry.claim.judged.excess == worst.claim.judged.excess;
         let example = match outcome {
             Outcome::Held if worst.claim.judged.text.is_none() => String::new(),
+            Outcome::Held if entries.iter().all(is_as_bad) => value,
             Outcome::NotJudged => format!(", such as “{}”", worst.scope),
             _ => format!("; the worst is “{}”{value}", worst.scope),
         };
         let undecided = count(Outcome::NotJudged);
         if outcome == Outcome::Broken && undecided > 0 {
-            details.push(format!("In {undecided} more, it was not judged."));
+            details.push(format!(
+                "It was not judged in {undecided} of the other {nouns}."
+            ));
         }
         let (mark, result) = worst.mark_and_result();
         let heading = format!(
@@ -176,7 +181,7 @@ mod tests {
                 "  To decide it, add seeds.",
                 "✗ stale: missed in 2 of 4 cells; the worst is “b” (2)",
                 "  Cause in b.",
-                "  In 1 more, it was not judged."
+                "  It was not judged in 1 of the other cells."
             ]
         );
     }

@@ -5,7 +5,7 @@ use crate::latency::notable_failures;
 use crate::{doubts, losses};
 use std::collections::BTreeMap;
 use tidemark_metrics::catalog::LOST_WRITES;
-use tidemark_metrics::definition::{FigureDefinition, Unit};
+use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::sweep::RunSummary;
 use tidemark_metrics::sweep::doubt::{Doubt, Doubts, as_judged};
 use tidemark_stats::words::{count, counted, percent, sentence};
@@ -35,8 +35,10 @@ impl CellRuns<'_> {
             return None;
         }
         // Without the availability, nothing else tells that the figures cover only a part of the operations.
-        let is_hidden =
-            harm == Harm::Failures && shown.iter().all(|figure| figure.name != AVAILABILITY);
+        let is_hidden = harm == Harm::Failures
+            && shown
+                .iter()
+                .all(|figure| figure.subject() != Subject::Availability);
         let failed = self.notable_failures().filter(|_| is_hidden);
         let share = failed.map(|failed| format!("{} of the operations failed", percent(failed)));
         let parts = Vec::from_iter(share.into_iter().chain(harm.causes(self.runs).statement()));

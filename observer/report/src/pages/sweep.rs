@@ -67,6 +67,7 @@ const STYLE: &str = concat!(include_str!("first_screen.css"), include_str!("swee
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sweep::PlanSummary;
     use crate::testing::sweep_page;
     use tidemark_test_support::figures as sample;
     use tidemark_test_support::sweeps;
@@ -98,13 +99,19 @@ mod tests {
             ..PlanSummary::default()
         };
         let plots = crate::testing::render_sweep(&figures);
-        let text = sweep_markdown(&figures, &sample::manifest(), &preface, &plots);
+        let overview = SweepOverview {
+            figures: &figures,
+            samples: &Vec::new(),
+            preface: &preface,
+            manifest: &sample::manifest(),
+        };
+        let text = sweep_markdown(overview, &plots);
         let text = text.replace('\u{a0}', " ");
         let parts = [
             "What differs?",
             "5 nodes, N = 3",
-            "4 cells × 3 seeds, simulated",
-            "\n| clustered | 3% ▲ |\n",
+            "simulated, 3 seeds in each of 4 cells",
+            "3% ▲",
             "![",
             "| clustered, with no fault | 15 × [",
             "| clustered, with \\<crashes> | 2 × [",
