@@ -98,7 +98,7 @@ fn a_client_thinks_exactly_once_between_its_iterations() {
 #[test]
 fn operations_that_take_no_time_end_the_run_with_a_warning() {
     let folder = TestFolder::empty();
-    let run = "run quickstart --backend sim --no-history --set duration=2s --set fault=[] --set network=[] \
+    let run = "run quickstart --backend sim --no-history --set duration=2s --set fault=[] --set network=[] --verbose \
         --set sim.service=0s --set client.arrivals=closed --set client.count=2 --set goal=[{metric='served_load',at_least=10}]";
     let (code, text) = tidemark(&folder.path(""), &Vec::from_iter(run.split_whitespace()));
     let text = spaced(&text);
@@ -119,7 +119,7 @@ fn a_sweep_reports_the_throughput_while_the_loop_ran() {
     let text = spaced(&TestFolder::empty().said(
         "run quickstart --backend sim --seeds 1 --set duration=4s --set fault=[] --set network=[] \
          --set workload={kind='increments',keys=2,by='register'} \
-         --set client={count=2,think='20ms',rate=10} --vary client.arrivals=closed,fixed",
+         --set client={count=2,think='20ms',rate=10} --vary client.arrivals=closed,fixed --verbose",
     ));
     for expected in ["served load", " 100/s", "from 1 s to 2 s"] {
         assert!(text.contains(expected), "{expected}: {text}");

@@ -49,7 +49,10 @@ fn a_sweep_says_why_and_ends_with_its_missed_goal() {
     let stale_reads = stale_reads.map(|run| {
         let metrics = std::fs::read_to_string(run.join("metrics.json")).unwrap();
         let metrics: serde_json::Value = serde_json::from_str(&metrics).unwrap();
-        let rows = metrics["causes"]["rows"].as_array().unwrap().iter();
+        let rows = metrics["causes"]["known"]["rows"]
+            .as_array()
+            .unwrap()
+            .iter();
         rows.map(|row| row["reads"].as_u64().unwrap()).sum::<u64>()
     });
     let sentence = format!(
@@ -163,7 +166,7 @@ fn several_axes_can_be_choices() {
         network = { calm = { fault = [] }, cut = {} }",
     );
     let said = bench.says("run plan.toml", 0);
-    assert!(said.contains("met (“r = 2 · w = 2”)\n"), "{said}");
+    assert!(said.contains("“r = 2 · w = 2”)\n"), "{said}");
     let row = said
         .lines()
         .find(|line| line.starts_with("  r = 1 · w = 1"))
@@ -202,5 +205,11 @@ fn a_check_reports_all_independent_mistakes_at_once() {
     ] {
         assert!(said.contains(part), "{part}: {said}");
     }
-    assert_eq!(said.matches("--> plan.toml").count(), 6, "{said}");
+    assert_eq!(
+        said.lines()
+            .filter(|line| line.starts_with("plan.toml:"))
+            .count(),
+        6,
+        "{said}"
+    );
 }

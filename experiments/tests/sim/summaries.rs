@@ -53,7 +53,7 @@ fn a_lean_sweep_shows_failures_beside_the_latency() {
     // Without a latency in the table, a sentence tells of the failures.
     let said = bench.says("observe --report stale", 0);
     assert!(
-        said.contains("In “rate = 3000”, ") && said.contains("% of the operations failed"),
+        said.contains("In “rate = 3000”, ") && said.contains("availability was only "),
         "{said}"
     );
 }

@@ -32,7 +32,7 @@ fn the_commands_of_a_run_and_its_report_repeat_and_explain_it() {
     let folder = with_plan();
     let said = paste(
         &folder,
-        "tidemark run 'my plan.toml' --set 'workload.keys = 2' --out 'my results'",
+        "tidemark run 'my plan.toml' --set 'workload.keys = 2' --out 'my results' --verbose",
     );
     let read = |file: &str| fs::read_to_string(folder.path(file)).unwrap();
     let report = read("my results/latest/report.html")
@@ -61,7 +61,8 @@ fn the_commands_of_shards_and_sweeps_work() {
     };
     let search = merged("fuzz --seeds 1");
     assert!(search.contains("tried 1 plan"), "{search}");
-    let sweep = merged("run 'my plan.toml' --seeds 2");
+    merged("run 'my plan.toml' --seeds 2");
+    let sweep = paste(&folder, "tidemark observe 'my results/latest' --verbose");
     paste(&folder, suggested(&sweep, "tidemark run"));
     assert!(folder.path("results/latest/cells.csv").exists());
 }

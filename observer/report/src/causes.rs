@@ -112,20 +112,19 @@ impl CauseCounts {
     pub(crate) fn statement(&self) -> Option<String> {
         let mut main = self.main();
         let first = main.next()?;
-        let (nouns, verb) = match self.harm {
-            Harm::StaleReads => ("stale reads", "happened"),
-            Harm::Failures => ("failures", "happened"),
-            Harm::LostWrites => ("lost writes", "vanished"),
+        let of_all = |nouns| match self.total() {
+            1 => counted(1, nouns),
+            total if total == first.count => format!("all {}", counted(total, nouns)),
+            total => format!("{} of {}", count(first.count), counted(total, nouns)),
         };
-        let all = counted(self.total(), nouns);
+        let cases = match self.harm {
+            Harm::StaleReads => of_all("stale reads") + " happened",
+            Harm::Failures => counted(first.count, "operations") + " failed",
+            Harm::LostWrites => of_all("lost writes") + " vanished",
+        };
         let second = main.map(|second| format!(", and {} {}", count(second.count), second.clause));
-        let cases = match self.total() {
-            1 => all,
-            total if total == first.count => format!("all {all}"),
-            _ => format!("{} of {all}", count(first.count)),
-        };
         Some(format!(
-            "{cases} {verb} {}{}",
+            "{cases} {}{}",
             first.clause,
             String::from_iter(second)
         ))

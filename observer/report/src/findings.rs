@@ -4,7 +4,7 @@ use crate::caveats::{clocks, gaps, timed_by_nodes, unjudged_multi_key_operations
 use crate::{doubts, losses};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::catalog::LOST_WRITES;
-use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::measured::{Figures, LAST_READS, Value, WorstOccurrence};
 use tidemark_metrics::metric::multi_key::HOW_KEYS_COUNT;
 use tidemark_stats::rate::Rate;
@@ -216,18 +216,6 @@ pub(crate) fn duplicates(figures: &Figures) -> Option<String> {
             count(reads)
         )
     })
-}
-
-/// Returns [`DEV_BUILD_WARNING`] if a development build has measured times, and one of the `shown` figures depends on its speed.
-pub(crate) fn dev_build_warning(
-    has_dev_build_times: bool,
-    shown: &[FigureDefinition<'_>],
-) -> Option<String> {
-    let is_timed = |figure: &FigureDefinition<'_>| {
-        matches!(figure.unit, Unit::Milliseconds | Unit::Seconds)
-            || matches!(figure.subject(), Subject::Throughput | Subject::Freshness)
-    };
-    (has_dev_build_times && shown.iter().any(is_timed)).then(|| DEV_BUILD_WARNING.to_owned())
 }
 
 /// The warning on times that a program measured on a real clock, if it was not a release build.

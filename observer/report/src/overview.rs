@@ -42,12 +42,6 @@ impl<'a> RunOverview<'a> {
     pub(crate) fn document(self, additions: Additions<'a>) -> Document<'a> {
         let mut problems = Document::from_iter([Block::Problems(self.verdict)]);
         problems.say(Tone::Problem, &self.setup.warnings);
-        problems.say(
-            Tone::Problem,
-            self.setup
-                .has_dev_build_times
-                .then_some(findings::DEV_BUILD_WARNING),
-        );
         problems.say(Tone::Problem, findings::warnings(self.figures));
         problems.append(additions.problems);
 

@@ -32,8 +32,6 @@ pub struct Setup {
     pub faults: Vec<String>,
     /// Warnings that the set-up may not be what the user intends. The report of a single run lists them with the run's problems.
     pub warnings: Vec<String>,
-    /// True if a development build measured times on a real clock, so that its own slowness adds to them.
-    pub has_dev_build_times: bool,
 }
 
 /// One part of a set-up, such as the store, with the lines that describe it.

@@ -39,8 +39,6 @@ pub struct PlanSummary {
     pub setups: Vec<Setup>,
     /// Reasons to doubt the figures.
     pub warnings: Vec<String>,
-    /// True if a development build measured times on a real clock.
-    pub has_dev_build_times: bool,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
     /// Sentences on whether the cells reached the precision that the plan asks for. `None` if it asks for none, so that all cells have the

@@ -20,15 +20,18 @@ pub(crate) fn chapter(checked: &[OracleResult]) -> Document<'static> {
 }
 
 /// Builds the section of a summary that compares theoretical predictions with measurements. If they are more than `most_rows`, it has only
-/// those that were not confirmed, and counts the others. It is empty if there are no predictions.
+/// those that were not confirmed. It is empty if there are no predictions.
 pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'static> {
     let oracles = Vec::from_iter(checked.iter().filter(|result| !result.oracle.goal));
     let total = oracles.len();
+    let held = oracles
+        .iter()
+        .filter(|result| result.verdict == Verdict::Holds)
+        .count();
     let mut shown = oracles;
     shown.retain(|result| total <= most_rows || result.verdict != Verdict::Holds);
 
     let mut document = Document::default();
-    let held = total - shown.len();
     if let Some(table) = table(shown.into_iter()) {
         document.add(Block::Heading(HEADING.to_owned()));
         document.add(Block::Table(table));
@@ -36,7 +39,7 @@ pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'s
     let all = counted(total as u64, "expectations");
     document.say(
         Tone::Plain,
-        (held > 0).then(|| format!("Theory: {held} of {all} held.")),
+        (total > 1).then(|| format!("Theory: {held} of {all} held.")),
     );
     document
 }

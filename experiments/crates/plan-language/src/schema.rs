@@ -331,7 +331,7 @@ fn vary() -> Value {
             }],
         }, "choice": {
             "description": "The alternatives to choose among: a table of named cases, or a list of the axes whose combinations they are.",
-            "type": ["object", "array"],
+            "anyOf": [{ "type": "object" }, { "type": "array", "items": text }],
         } },
         "additionalProperties": {
             "description": "One dimension of the sweep. List values for one setting, or define named cases. Each case is a table of \

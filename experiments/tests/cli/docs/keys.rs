@@ -276,7 +276,7 @@ fn kinds(table: &Value) -> Vec<Kind<'_>> {
 
 fn is_table(key: &Value) -> bool {
     let forms = branches(key.get("items").unwrap_or(key));
-    forms.iter().all(|form| form["type"] == "object")
+    (forms.iter()).all(|form| form["type"] == "object" || form["type"][0] == "object")
 }
 
 /// The forms that a value can take: the leaves of `oneOf` and `anyOf`.

@@ -29,7 +29,7 @@ fn a_rolling_restart_takes_each_member_once() {
     assert_eq!(turns("--set fault[0].until=6s"), "n1 n2 n3 n1");
     assert_eq!(turns("--set cluster.nodes=4"), "n1 n2 n3 n4");
     let joined = plan("stop", "{ at = '1500ms', join = 'n4' }");
-    let said = spaced(&joined.says("run plan.toml --set cluster.spares=1", 0));
+    let said = spaced(&joined.says("run plan.toml --set cluster.spares=1 --verbose", 0));
     assert!(said.contains("struck 4 times"), "{said}");
 }
 
@@ -52,7 +52,7 @@ fn the_worst_occurrence_is_named() {
             "crash",
             &format!("{{ at = '{at}', crash = 'n3', restart_after = '500ms' }}"),
         );
-        let said = spaced(&bench.says("run plan.toml", 0));
+        let said = spaced(&bench.says("run plan.toml --verbose", 0));
         let row = bench.row("whole", "availability");
         let failed = ((1.0 - number(&row, "value")) * number(&row, "count")).round();
         let expected = format!("struck 3 times, and was worst at {worst}: {failed} of");

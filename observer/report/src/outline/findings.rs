@@ -40,7 +40,7 @@ impl CellRuns<'_> {
                 .iter()
                 .all(|figure| figure.subject() != Subject::Availability);
         let failed = self.notable_failures().filter(|_| is_hidden);
-        let share = failed.map(|failed| format!("{} of the operations failed", percent(failed)));
+        let share = failed.map(|failed| format!("availability was only {}", percent(1.0 - failed)));
         let parts = Vec::from_iter(share.into_iter().chain(harm.causes(self.runs).statement()));
         (!parts.is_empty()).then(|| self.placed(&parts.join("; ")))
     }

@@ -2,7 +2,7 @@
 
 use crate::causes::Harm;
 use crate::document::{Block, Tone};
-use crate::findings::dev_build_warning;
+use crate::findings::DEV_BUILD_WARNING;
 use crate::latency::failures_beside;
 use crate::outline::findings::{CellRuns, ShownValues, of_damage};
 use crate::outline::{KeptRows, NextStep, Outline, Verbosity};
@@ -48,6 +48,8 @@ pub struct ComparedResult {
     pub folder: String,
     /// The set-up of the first cell that all results have.
     pub setup: Setup,
+    /// True if this result's times were measured on a real clock by a development build of Tidemark.
+    pub has_dev_build_times: bool,
 }
 
 /// One cell that all results have.
@@ -94,7 +96,7 @@ impl<'a> ComparisonOverview<'a> {
         self.add_findings(&mut outline, &rows, &shown);
 
         for result in self.results {
-            let warning = dev_build_warning(result.setup.has_dev_build_times, &shown);
+            let warning = result.has_dev_build_times.then_some(DEV_BUILD_WARNING);
             outline
                 .cautions
                 .extend(warning.map(|warning| format!("“{}”: {warning}", result.label)));

@@ -16,7 +16,7 @@ use tidemark_metrics::measured::PhaseFigures;
 use tidemark_metrics::metric::multi_key::{FRACTURED, NON_SNAPSHOT};
 use tidemark_metrics::sweep::words::{denominator, label, value};
 use tidemark_metrics::sweep::{RunSummary, estimate};
-use tidemark_stats::words::{count, none};
+use tidemark_stats::words::{count, none, percent};
 
 /// What was asked of a run, beyond the goals and oracles that its figures have.
 #[derive(Clone, Copy)]
@@ -217,10 +217,6 @@ impl<'a> RunOverview<'a> {
                 label(figure)
             ));
         }
-        outline.cautions.extend(findings::dev_build_warning(
-            self.setup.has_dev_build_times,
-            shown,
-        ));
     }
 
     /// The text of one value in a table.
@@ -246,7 +242,8 @@ impl<'a> RunOverview<'a> {
                 let events = (share * found.count as f64).round() as u64;
                 format!("{} of {}", count(events), count(found.count))
             }
-            Some(_) | None => value(&found) + &denominator(&found),
+            Some(share) if figure.unit == Unit::Share => percent(share) + &denominator(&found),
+            Some(_) | None => value(&found),
         };
         values.show(figure, doubt, text)
     }

@@ -8,11 +8,11 @@ use crate::outline::{NextStep, Outline, Verbosity};
 use crate::setup::Setup;
 use crate::table::Table;
 use crate::terminal::TABLE_WIDTH;
+use crate::theory;
 use crate::uncertainty::value_of_runs;
-use crate::{findings, theory};
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::metric::multi_key;
-use tidemark_metrics::oracle::Verdict;
+use tidemark_metrics::oracle::{OracleResult, Verdict};
 use tidemark_metrics::sweep::parity;
 use tidemark_metrics::sweep::shown::ShownFigures;
 use tidemark_metrics::sweep::words::{denominator, label};
@@ -97,6 +97,11 @@ impl<'a> SweepOverview<'a> {
         }
         outline.tables.extend(prediction::errors(figures));
         outline.legend.extend(answer.gaps());
+        let is_undecided =
+            |checked: &OracleResult| checked.oracle.goal && checked.verdict == Verdict::Unknown;
+        if facts.cells.len() > 1 && figures.oracles.iter().any(is_undecided) {
+            outline.legend.push(UNDECIDED.to_owned());
+        }
 
         let cells = Vec::from_iter((0..facts.cells.len()).map(|cell| self.cell(cell)));
         outline.findings.extend(of_damage(&cells));
@@ -110,10 +115,6 @@ impl<'a> SweepOverview<'a> {
             .findings
             .extend(preface.precision.iter().flatten().cloned());
         outline.cautions.extend_from_slice(&preface.warnings);
-        outline.cautions.extend(findings::dev_build_warning(
-            preface.has_dev_build_times,
-            &shown,
-        ));
         outline
             .cautions
             .extend(prediction::broken_assumptions(figures));
@@ -251,6 +252,8 @@ pub(super) fn mark(verdicts: impl Iterator<Item = Verdict>) -> &'static str {
 }
 
 const MAX_MAIN_FIGURES: usize = 3;
+const UNDECIDED: &str =
+    "?: these runs cannot tell whether the goal is met there; --verbose and the report say why";
 const MAX_ORACLES: usize = 8;
 const ONE_SEED: &str =
     "One seed cannot tell a difference from chance. Add --seeds 10 or --precision 10%.";

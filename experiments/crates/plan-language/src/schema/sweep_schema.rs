@@ -86,7 +86,9 @@ pub(crate) fn goals_as_written() -> Value {
     schema["type"] = json!(["array", "string"]);
     schema["items"]["type"] = json!(["object", "string"]);
     for bound in ["at_least", "at_most"] {
-        schema["items"]["properties"][bound]["type"] = json!(["number", "string"]);
+        let key = &mut schema["items"]["properties"][bound];
+        let forms = [json!({ "type": "number" }), json!({ "type": "string" })];
+        *key = json!({ "description": key["description"], "anyOf": forms });
     }
     schema
 }

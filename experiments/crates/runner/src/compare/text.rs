@@ -26,10 +26,8 @@ impl JudgedComparison {
                 seeds(&stored.seeds())
             ),
             folder: stored.folder.display().to_string(),
-            setup: Setup {
-                has_dev_build_times: stored.has_dev_build_times(),
-                ..stored.setup(first_cell).unwrap_or_default()
-            },
+            setup: stored.setup(first_cell).unwrap_or_default(),
+            has_dev_build_times: stored.has_dev_build_times(),
         });
         let differences = without_strategy_options(&comparison.plans);
         let cells = (0..self.cell_names.len()).map(|cell| ComparedCell {

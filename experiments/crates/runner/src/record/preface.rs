@@ -13,6 +13,7 @@ use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 use tidemark_plan_language::backends::{SIM, is_real};
 use tidemark_plan_language::departure;
 use tidemark_plan_language::figures::precision;
+use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::summary::NextStep;
 use tidemark_report::sweep::PlanSummary;
 use tidemark_report::{claims, doubts, losses};
@@ -42,13 +43,15 @@ impl SweepFolder {
         let plans: Vec<_> = plans.into_iter().flatten().collect();
         let mut warnings = Vec::from_iter(departure::warning(&plans));
         warnings.extend(notes::warnings_of_sweep(&plans, &record.sweep.seeds));
+        if self.has_real_run_of_dev_build(&record.sweep)? {
+            warnings.push(DEV_BUILD_WARNING.to_owned());
+        }
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let cells = record.sweep.cells.iter().zip(samples);
         let examples = cells.map(|(cell, runs)| self.example(&cell.slug, runs));
         Ok(PlanSummary {
             setups,
             warnings,
-            has_dev_build_times: self.has_real_run_of_dev_build(&record.sweep)?,
             notes: notes::of_sweep(&plans, &record.sweep.seeds),
             precision: precision.map(|precision| precision.outcome(&record.sweep, samples)),
             verdict,

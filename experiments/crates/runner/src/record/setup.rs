@@ -5,6 +5,7 @@ use tidemark_metrics::measured::Figures;
 use tidemark_plan_language::advice;
 use tidemark_plan_language::backends::is_real;
 use tidemark_plan_language::{Plan, departure, describe};
+use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::setup::Setup;
 use tidemark_stats::words::count;
 
@@ -19,7 +20,9 @@ pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     setup.warnings = advice::warnings(&record.plan);
     setup.warnings.extend(departure::warning([&record.plan]));
     // The simulator's times are virtual, so the build does not change them.
-    setup.has_dev_build_times = record.is_dev_build && is_real(&record.backend);
+    if record.is_dev_build && is_real(&record.backend) {
+        setup.warnings.push(DEV_BUILD_WARNING.to_owned());
+    }
 
     // The plan does not know the operations and the faults that a user adds to a cluster by hand.
     if figures.run.by_hand {
@@ -74,6 +77,5 @@ fn described(plan: &Plan) -> Setup {
         network: describe::network(plan),
         faults: describe::faults(plan),
         warnings: Vec::new(),
-        has_dev_build_times: false,
     }
 }

@@ -230,27 +230,32 @@ fn the_best_choices_that_meet_every_goal_are_named() {
 /// If this fails, a lead with every seed is put down to chance, one with some seeds passes for a fact, or equal values make a lead.
 #[test]
 fn choices_are_ranked_by_their_paired_differences() {
-    let ranking = |dearer: [f64; 3]| {
+    let ranking = |extra_bytes: [f64; 6]| {
         let mut facts = with_axes(&[2]);
         facts.axes[0].name = "choice".to_owned();
-        let cell = |bytes: [f64; 3]| {
-            let run = |(seed, bytes)| {
+        let cell = |extra_bytes: [f64; 6]| {
+            let run = |(seed, extra): (u64, f64)| {
+                let bytes = 565.0 + 10.0 * seed as f64 + extra;
                 (
                     seed,
                     RunSummary::made(&[("bytes_per_operation", bytes)], &[]),
                 )
             };
-            (1..).zip(bytes).map(run).collect()
+            (1..).zip(extra_bytes).map(run).collect()
         };
-        let samples = vec![cell([500.0, 600.0, 700.0]), cell(dearer)];
+        let samples = vec![cell([0.0; 6]), cell(extra_bytes)];
         inspect(SweepFigures::new(facts, &samples), &samples, |outline| {
             outline.findings.concat()
         })
     };
+    // The intervals of both choices reach about 20 bytes from their values, so they overlap.
     assert_eq!(
-        ranking([520.0, 621.0, 720.0]),
+        ranking([10.0, 11.0, 10.0, 9.0, 10.0, 10.0]),
         "“a0” has the fewest bytes per operation (600)."
     );
-    assert!(ranking([720.0, 621.0, 520.0]).ends_with("(600); the lead over “a1” may be chance."));
-    assert_eq!(ranking([700.0, 600.0, 500.0]), "");
+    assert!(
+        ranking([60.0, 40.0, 20.0, 0.0, -20.0, -40.0])
+            .ends_with("(600); the lead over “a1” may be chance.")
+    );
+    assert_eq!(ranking([0.0; 6]), "");
 }
