@@ -171,7 +171,7 @@ impl<T: Serialize> Cell for VariantName<'_, T> {
     }
 }
 
-/// Formats a key as plain text if possible, and otherwise in hex.
+/// Formats a key for people: as text if all of it is visible, and otherwise in hex.
 pub struct Key<'a>(pub &'a [u8]);
 
 impl Key<'_> {
@@ -193,13 +193,23 @@ impl Key<'_> {
         digits.as_bytes().chunks(2).map(byte).collect()
     }
 
-    /// The key as a cell of a table. Unlike `Display`, this also uses hex if a spreadsheet would take the key for a formula.
+    /// The key for files that programs read: as it is if it is plain ASCII, and otherwise in hex.
+    #[must_use]
+    pub fn ascii(&self) -> String {
+        if self.is_plain() {
+            self.to_string()
+        } else {
+            self.hex()
+        }
+    }
+
+    /// The key as a cell of a table. Unlike [`Self::ascii`], this also uses hex if a spreadsheet would take the key for a formula.
     #[must_use]
     pub fn cell(&self) -> String {
         if self.is_formula() {
             self.hex()
         } else {
-            self.to_string()
+            self.ascii()
         }
     }
 
@@ -233,10 +243,18 @@ impl Key<'_> {
 impl Display for Key<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Formatted {
         match std::str::from_utf8(self.0) {
-            Ok(text) if self.is_plain() => f.write_str(text),
+            Ok(text) if self.is_plain() || is_readable(text) => f.write_str(text),
             _ => f.write_str(&self.hex()),
         }
     }
+}
+
+/// True if a reader sees every character of the text, and cannot mistake it for hex.
+fn is_readable(text: &str) -> bool {
+    // Rust escapes what is not printable, such as a change of the writing direction. It also escapes these three, which are visible.
+    let others = text.replace(['\\', '"', '\''], "");
+    let is_printable = others.escape_debug().eq(others.chars());
+    is_printable && !text.is_empty() && text.trim() == text && !text.starts_with(HEX)
 }
 
 impl Cell for Key<'_> {
@@ -316,5 +334,18 @@ mod tests {
         check(b"\xff\n", "0xff0a");
         assert_eq!(Key::parse("0x4"), None);
         assert_eq!(Key::parse("0x+4"), None);
+    }
+
+    /// If this fails, people see hex for a key that they have typed, two keys look alike, or the format of the files has changed.
+    #[test]
+    fn people_see_a_key_as_text_if_all_of_it_is_visible() {
+        for key in ["café", "Größe, \"XL\"", "購物車", "हिंदी"] {
+            assert_eq!(Key(key.as_bytes()).to_string(), key);
+            assert!(Key(key.as_bytes()).cell().starts_with(HEX), "{key}");
+        }
+        for key in ["", "é ", "é\n", "a\u{200b}b", "\u{202e}é", "0xé"] {
+            let key = Key(key.as_bytes());
+            assert_eq!(key.to_string(), key.hex());
+        }
     }
 }

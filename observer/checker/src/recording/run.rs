@@ -378,5 +378,5 @@ fn call(outcome: Outcome, kind: OperationKind, name: &Arc<str>, versions: &[Oper
 
 /// A key as text.
 fn name(key: &[u8]) -> Arc<str> {
-    Key(key).to_string().into()
+    Key(key).ascii().into()
 }
