@@ -24,7 +24,7 @@ pub(crate) use repeats::EVERY_MESSAGE;
 pub use sampler::{StaleRead, StaleReadSampler};
 #[cfg(test)]
 pub(crate) use trace::made;
-pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, completed_traces};
+pub use trace::{KeptHint, StaleReadTrace, StoredPeriod, TraceMessage, completed_traces};
 pub use trace_event::LastReceived;
 pub use wording::named;
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, Operation, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_metrics::cause::{Attribution, RepairMechanism};
 use tidemark_metrics::measured::Causes;
@@ -27,6 +28,8 @@ pub struct StaleReadTrace {
     pub messages: Vec<TraceMessage>,
     /// The periods in which replicas held the missed write, up to the end of the read.
     pub held: Vec<StoredPeriod>,
+    /// The hints that carried the missed write, up to the end of the read.
+    pub hints: Vec<KeptHint>,
     /// What happened to machines up to the end of the read.
     pub changes: Vec<(Duration, NodeId, MachineChange)>,
 }
@@ -41,6 +44,15 @@ pub struct StoredPeriod {
     /// When the replica lost the write, because it stored something else or its machine died. `None` if it still held the write at the end
     /// of the read.
     pub until: Option<Duration>,
+}
+
+/// A hint that carried the write.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeptHint {
+    /// The replica that the hint was for.
+    pub replica: NodeId,
+    /// Which node kept the hint, and when.
+    pub period: StoredPeriod,
 }
 
 /// A message in the trace of a stale read.
@@ -147,6 +159,7 @@ pub(super) struct TraceBuilder {
     /// The key of the missed write. `None` until an event shows that a replica has stored that write.
     key: Option<Bytes>,
     held: Vec<StoredPeriod>,
+    hints: Vec<KeptHint>,
     /// For each node: the repair message that brought it its current versions of the key, and those versions.
     repairs: BTreeMap<NodeId, (TraceMessage, Vec<OperationId>)>,
     changes: Vec<(Duration, NodeId, MachineChange)>,
@@ -163,6 +176,7 @@ impl TraceBuilder {
             messages: Vec::new(),
             key: None,
             held: Vec::new(),
+            hints: Vec::new(),
             repairs: BTreeMap::new(),
             changes: Vec::new(),
         }
@@ -218,8 +232,12 @@ impl TraceBuilder {
                 if change.is_death() {
                     self.end_period(*node, at.time());
                 }
+                if matches!(change, MachineChange::Wiped | MachineChange::RestartedEmpty) {
+                    self.end_hints(at.time(), |hint| hint.period.node == *node);
+                }
             }
-            TraceEvent::WriteReturned(_) | TraceEvent::Stored { .. } => {}
+            TraceEvent::Hint(event) if event.operation == self.write_id => self.on_hint(event),
+            TraceEvent::WriteReturned(_) | TraceEvent::Stored { .. } | TraceEvent::Hint(_) => {}
         }
     }
 
@@ -272,6 +290,29 @@ impl TraceBuilder {
             if period.node == node {
                 period.until = period.until.or(Some(at));
             }
+        }
+    }
+
+    /// Records that a node keeps the missed write as a hint, or no longer does.
+    fn on_hint(&mut self, event: &MaintenanceEvent) {
+        let Some(replica) = event.peer else { return };
+        if event.kind != MaintenanceKind::HintKept {
+            return self.end_hints(event.at, |hint| {
+                hint.period.node == event.node && hint.replica == replica
+            });
+        }
+        let period = StoredPeriod {
+            node: event.node,
+            from: event.at,
+            until: None,
+        };
+        self.hints.push(KeptHint { replica, period });
+    }
+
+    /// Records that some hints are no longer kept.
+    fn end_hints(&mut self, at: Duration, is_gone: impl Fn(&KeptHint) -> bool) {
+        for hint in self.hints.iter_mut().filter(|hint| is_gone(hint)) {
+            hint.period.until.get_or_insert(at);
         }
     }
 
@@ -328,6 +369,7 @@ impl TraceBuilder {
             read,
             messages,
             held: self.held,
+            hints: self.hints,
             changes: self.changes,
         })
     }

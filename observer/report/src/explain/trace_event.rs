@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{Direction, Event, MachineChange, Operation, OperationKind, StoreEvent};
 use tidemark_core::id::NodeId;
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_metrics::messages::{Message, MessageId};
 use tidemark_stats::packed::PackedDuration;
@@ -23,6 +24,8 @@ pub(super) enum TraceEvent {
         stored: Box<StoreEvent>,
         sender: Option<NodeId>,
     },
+    /// A node has kept a write as a hint, or no longer keeps it.
+    Hint(Box<MaintenanceEvent>),
     Machine {
         at: PackedDuration,
         node: NodeId,
@@ -57,6 +60,13 @@ impl TraceEvent {
                 stored: stored.clone(),
                 sender: last_received.sender(stored),
             }),
+            Event::Upkeep(upkeep) => match upkeep.kind {
+                MaintenanceKind::HintKept
+                | MaintenanceKind::HintDelivered
+                | MaintenanceKind::HintExpired
+                | MaintenanceKind::HintPassedOn => Some(Self::Hint(upkeep.clone())),
+                _ => None,
+            },
             Event::Machine { at, node, change } => Some(Self::Machine {
                 at: PackedDuration::of(*at),
                 node: *node,

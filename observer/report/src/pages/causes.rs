@@ -23,8 +23,8 @@ pub(super) fn section(figures: &Figures, traces: &[StaleReadTrace], manifest: &M
                 p { "Each diagram shows one stale read with a common cause, and the newest write that it missed." }
                 p.note {
                     "Each vertical line is a client or a node, and each arrow a message. Time runs downwards, in ms since the write began, and \
-                     is not to scale. A line is thick and blue while its node holds the write. ✕ marks a lost message. The command below \
-                     a diagram tells the whole story of the read."
+                     is not to scale. A line is thick and blue while its node holds the write, or a hint with it. ✕ marks a lost message. \
+                     The command below a diagram tells the whole story of the read."
                 }
                 div.scenes { @for trace in traces { (story(trace, manifest)) } }
             }

@@ -1,7 +1,7 @@
 //! The message diagram of a stale read.
 
 use super::diagram::{DiagramEntry, Moment, SequenceDiagram, words};
-use crate::explain::StaleReadTrace;
+use crate::explain::{StaleReadTrace, StoredPeriod};
 use maud::Markup;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -84,17 +84,25 @@ pub(super) fn diagram(trace: &StaleReadTrace) -> Markup {
         rows.place(arrow, *operation == trace.read.id);
     }
     let arrows: Vec<_> = arrows.into_iter().map(|(_, arrow)| arrow).collect();
-    let notes = changes(trace, &lanes).into_iter().map(|(at, node, words)| {
+    let note = |at, node, look: (_, &str)| {
         let node = Participant::Known(node);
         DiagramEntry {
             receivers: Vec::new(),
-            ..arrow((node, node), (at, None), ("lost", words))
+            ..arrow((node, node), (at, None), look)
+        }
+    };
+    let changes = changes(trace, &lanes).into_iter();
+    let changes = changes.map(|(at, node, words)| note(at, node, ("lost", words)));
+    // Each hint gets a row of its own, below the arrows of its instant, so that no label covers another.
+    let hints = trace.hints.iter().enumerate().map(|(index, hint)| {
+        let words = format!("hint for {}", hint.replica);
+        DiagramEntry {
+            at: (hint.period.from, arrows.len() + index),
+            ..note(hint.period.from, hint.period.node, ("write", &words))
         }
     });
-    let held = trace
-        .held
-        .iter()
-        .filter(|period| period.from <= trace.read.returned);
+    let notes: Vec<_> = changes.chain(hints).collect();
+    let held = holders(trace).filter(|period| period.from <= trace.read.returned);
     let diagram = SequenceDiagram {
         title: format!(
             "Messages of the write {} and the read {}, which missed it",
@@ -121,6 +129,12 @@ pub(super) fn diagram(trace: &StaleReadTrace) -> Markup {
         end: Some(trace.read.returned),
     };
     diagram.svg()
+}
+
+/// The periods in which nodes held the missed write, as a copy or as a hint.
+fn holders(trace: &StaleReadTrace) -> impl Iterator<Item = &StoredPeriod> {
+    let hints = trace.hints.iter().map(|hint| &hint.period);
+    trace.held.iter().chain(hints)
 }
 
 /// Assigns rows to arrows that have the same time. Without latency, a message and its effects all happen in one instant.
@@ -220,6 +234,7 @@ impl Lanes {
         let ends = trace.messages.iter();
         let ends: BTreeSet<_> = ends
             .flat_map(|message| [message.from, message.to])
+            .chain(trace.hints.iter().map(|hint| hint.period.node))
             .collect();
         let ends = ends.into_iter().map(known);
         lanes.extend(ends.filter(|participant| !last.contains(participant)));
@@ -412,6 +427,25 @@ mod tests {
         assert_eq!(end(&trace, "held")[0], end(&trace, "lane")[0]);
         trace.held[0].until = Some(trace.write.returned);
         assert_ne!(end(&trace, "held")[0], end(&trace, "lane")[0]);
+    }
+
+    /// If this fails, the write seems to be nowhere while it waits as a hint.
+    #[test]
+    fn a_hint_is_drawn_on_a_thick_lane_of_its_keeper() {
+        let mut trace = trace();
+        let period = StoredPeriod {
+            node: NodeId::node(4),
+            ..trace.held.remove(0)
+        };
+        let replica = NodeId::node(2);
+        trace
+            .hints
+            .push(crate::explain::KeptHint { replica, period });
+        let names = all(&trace, "name", |node| node.text());
+        let keeper = names.iter().position(|name| name == "n4").expect("a lane");
+        let places = |class| all(&trace, class, |node| node.attribute("x1"));
+        assert_eq!(places("held"), [places("lane")[keeper].clone()]);
+        assert!(diagram(&trace).into_string().contains(">hint for n2<"));
     }
 
     /// If this fails, a message without latency is drawn in the same row as its effects.
