@@ -36,3 +36,39 @@ fn a_write_that_skips_a_replica_is_blamed_on_the_fault_behind_the_belief() {
         assert!(blamed.all(|row| row["fault"] == "trouble"), "{fault}");
     }
 }
+
+/// If this fails, stale reads from a stand-in, or behind a hint, blame no fault, or their diagram does not show where the write waits.
+#[test]
+fn stand_ins_and_hints_are_blamed_on_the_fault_that_hid_the_replica() {
+    for fault in [
+        "for = '2s', partition = { isolate = 'n3' }",
+        "restart_after = '2s', crash = 'n3'",
+        "for = '2s', pause = 'n3'",
+    ] {
+        let bench = Workbench::with_plan(&format!(
+            "duration = '5s'
+            settle = '100ms'
+            cluster = {{ nodes = 5 }}
+            replication = {{ kind = 'sloppy', n = 3, r = 1, w = 1 }}
+            membership = {{ kind = 'heartbeat', period = '200ms', detector = {{ dead_after = '500ms' }} }}
+            storage = {{ kind = 'lsm' }}
+            repair = [{{ kind = 'hint' }}]
+            network = [{{ links = 'peers', latency = {{ constant = '150ms' }} }}]
+            fault = [{{ name = 'trouble', at = '1500ms', {fault} }}]"
+        ));
+        bench.says("run plan.toml", 0);
+
+        let stale = bench.table("stale.csv");
+        for cause in ["fallback answered", "hint pending"] {
+            let reads = stale.iter().filter(|row| row["cause"] == cause);
+            let blamed = BTreeSet::from_iter(reads.map(|row| row["fault"].as_str()));
+            assert_eq!(blamed, BTreeSet::from(["trouble"]), "{fault}: {cause}");
+        }
+
+        // Only the most common causes get a diagram, and hints are among those only after a pause.
+        if fault.contains("pause") {
+            let report = std::fs::read_to_string(bench.0.path().join("results/latest/report.html"));
+            assert!(report.unwrap().contains(">hint for n3<"));
+        }
+    }
+}

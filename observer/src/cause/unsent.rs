@@ -34,7 +34,7 @@ impl Evidence {
             };
             return Some(Attribution {
                 cause,
-                fault: self.cut_between(&coordinators, &[node], when_written),
+                fault: self.fault_that_hid(&[node], &coordinators, when_written),
             });
         }
 
@@ -43,10 +43,13 @@ impl Evidence {
             && let Some(replicas) = self.replicas.get(&read.key)
             && !replicas.contains(&node)
         {
-            coordinators.push(read.coordinator.unwrap_or(read.asked));
+            // The fallback was asked because a replica was out of reach during the read. The write may be older than that fault.
+            let reader = read.coordinator.unwrap_or(read.asked);
+            let fault = self.fault_that_hid(replicas, &[reader], Period::new(read.invoked, asked));
+            coordinators.push(reader);
             return Some(Attribution {
                 cause: Cause::Fallback,
-                fault: self.cut_between(&coordinators, replicas, when_written),
+                fault: fault.or_else(|| self.cut_between(&coordinators, replicas, when_written)),
             });
         }
         let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
@@ -65,25 +68,53 @@ impl Evidence {
         if legs.any(|leg| leg.to == node && leg.fate.is_some()) {
             return None;
         }
-        write.coordinators().find_map(|coordinator| {
-            let while_written = Period::new(write.begun, finish);
-            let since = self.beliefs.since(coordinator, node, while_written)?;
-            match self.state(node, since) {
-                Some((at, change)) if change.is_death() => {
-                    Some(self.machine(Cause::Down, node, at, change))
-                }
-                Some((at, change @ MachineChange::Paused)) => {
-                    Some(self.machine(Cause::Paused, node, at, change))
-                }
-                _ => {
-                    let fault =
-                        self.cut_between(&[coordinator], &[node], Period::instant(since))?;
-                    Some(Attribution {
-                        cause: Cause::Cut,
-                        fault: Some(fault),
-                    })
-                }
+        let while_written = Period::new(write.begun, finish);
+        let mut coordinators = write.coordinators();
+        coordinators
+            .find_map(|coordinator| self.why_believed_down(node, coordinator, while_written))
+    }
+
+    /// The name of a fault that kept one of the `coordinators` from using one of the `replicas` at some time in the period. The fault had
+    /// cut the replica off or stopped it, or the coordinator had not yet noticed that such a fault was over.
+    fn fault_that_hid(
+        &self,
+        replicas: &[NodeId],
+        coordinators: &[NodeId],
+        period: Period,
+    ) -> Option<String> {
+        let stopped = |replica: &NodeId| self.stopped(*replica, period)?.fault;
+        let believed_down = |replica: &NodeId| {
+            let mut coordinators = coordinators.iter();
+            coordinators
+                .find_map(|believer| self.why_believed_down(*replica, *believer, period)?.fault)
+        };
+        self.cut_between(coordinators, replicas, period)
+            .or_else(|| replicas.iter().find_map(stopped))
+            .or_else(|| replicas.iter().find_map(believed_down))
+    }
+
+    /// What had led `believer` to take `node` for down, if it did so at some time in the period.
+    fn why_believed_down(
+        &self,
+        node: NodeId,
+        believer: NodeId,
+        period: Period,
+    ) -> Option<Attribution> {
+        let since = self.beliefs.since(believer, node, period)?;
+        match self.state(node, since) {
+            Some((at, change)) if change.is_death() => {
+                Some(self.machine(Cause::Down, node, at, change))
             }
-        })
+            Some((at, change @ MachineChange::Paused)) => {
+                Some(self.machine(Cause::Paused, node, at, change))
+            }
+            _ => {
+                let fault = self.cut_between(&[believer], &[node], Period::instant(since))?;
+                Some(Attribution {
+                    cause: Cause::Cut,
+                    fault: Some(fault),
+                })
+            }
+        }
     }
 }
