@@ -296,7 +296,7 @@ impl Run {
                 || starts.any(|text| (seconds(text) - start_s).abs() <= 0.01 * start_s);
             !(has_start && listed.contains(&fault["name"]))
         });
-        let missing = missing.filter(|_| !listed.contains("more, which the report's plan lists"));
+        let missing = missing.filter(|_| !listed.contains("more, which the report lists"));
         missing.map(|fault| format!("the history has {fault:?}"))
     }
 }

@@ -129,7 +129,7 @@ fn shortened(lines: &[String]) -> Vec<String> {
         return lines.to_vec();
     }
     let (shown, others) = lines.split_at(MAX_LINES - 1);
-    let rest = format!("and {} more, which the report's plan lists", others.len());
+    let rest = format!("and {} more, which the report lists", others.len());
     shown.iter().cloned().chain([rest]).collect()
 }
 

@@ -6,7 +6,7 @@ mod load;
 mod store;
 pub mod text;
 
-pub use load::{clients, extra_operations, load, workload};
+pub use load::{clients, extra_operations, load, load_until, workload};
 pub use store::{machine_fault_types, quorum_legend, repair, sites, storage, store};
 
 use super::{Fault, Plan};

@@ -9,17 +9,27 @@ use crate::estimate::load_sample::{ExtraRequest, LoadSample};
 use crate::request::LengthDistribution;
 use crate::workload;
 use serde_json::Value;
+use std::time::Duration;
 use tidemark_core::registry::Options;
 use tidemark_stats::words::{counted, level, number};
 
 /// How much the clients ask for, and when, in phrases such as "400 operations a second", "from 15 clients" and "from 1 s to 9 s".
 #[must_use]
 pub fn load(plan: &Plan) -> Vec<String> {
+    load_until(plan, Duration::MAX)
+}
+
+/// Like [`load`], for a run that was stopped at the time `stop`.
+#[must_use]
+pub fn load_until(plan: &Plan, stop: Duration) -> Vec<String> {
+    if stop <= plan.warmup.0 {
+        return vec!["none".to_owned()];
+    }
     if let Some(trace) = workload::trace_of(&plan.workload) {
         return trace.load_phrases(plan);
     }
     let clients = counted(plan.client.count.into(), "clients");
-    let end = plan.end_of_arrivals().0;
+    let end = plan.end_of_arrivals().0.min(stop);
     let span = format!("from {} to {}", time(plan.warmup.0), time(end));
     if !plan.client.group.is_empty() {
         let groups = plan

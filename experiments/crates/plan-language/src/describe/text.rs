@@ -1,6 +1,6 @@
 //! Renders a plan as text: as TOML with all defaults, as TOML with a comment on each key, or as a summary in three lines.
 
-pub use crate::estimate::faults::faults;
+pub use crate::estimate::faults::{fault_spans, faults};
 
 use super::store::{machine_fault_types, storage};
 use crate::faults::machine::{Injection, injections};

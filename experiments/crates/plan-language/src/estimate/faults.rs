@@ -3,6 +3,7 @@
 use crate::faults::machine::{due_injections, injections};
 use crate::faults::members::steps;
 use crate::{Fault, Plan};
+use tidemark_core::event::FaultSpan;
 use tidemark_metrics::observe::MAX_SEPARATE_PHASES;
 
 /// What the faults of a plan add to a run.
@@ -34,15 +35,22 @@ impl FaultCounts {
 
 /// The names of a plan's faults and membership changes, once for each occurrence.
 pub fn faults(plan: &Plan) -> Vec<String> {
+    let spans = fault_spans(plan).into_iter().map(|span| span.name);
+    let steps = steps(&plan.with_stand_ins())
+        .into_iter()
+        .map(|step| step.name);
+    spans.chain(steps).collect()
+}
+
+/// Each occurrence of a plan's machine faults and network faults, at the time at which it is due.
+pub fn fault_spans(plan: &Plan) -> Vec<FaultSpan> {
     let plan = &*plan.with_stand_ins();
     let injections = due_injections(plan)
         .into_iter()
-        .map(|due| due.injection.span.name);
-    let spans = tidemark_network::Network::new(plan.seed, &plan.spec())
+        .map(|due| due.injection.span);
+    let rules = tidemark_network::Network::new(plan.seed, &plan.spec())
         .map(|network| network.fault_spans());
-    let rules = spans.into_iter().flatten().map(|span| span.name);
-    let steps = steps(plan).into_iter().map(|step| step.name);
-    injections.chain(rules).chain(steps).collect()
+    injections.chain(rules.into_iter().flatten()).collect()
 }
 
 /// The phases that these faults make if they share none: two for each fault, and one for each combination of those that repeat.

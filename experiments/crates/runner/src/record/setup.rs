@@ -1,10 +1,15 @@
 //! The set-up of a run or of a sweep's cell in words, from its plan.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tidemark_core::event::Milestone;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::metric::over_capacity::OVER_CAPACITY;
 use tidemark_plan_language::advice;
 use tidemark_plan_language::backends::is_real;
+use tidemark_plan_language::describe::text;
+use tidemark_plan_language::faults::members::steps;
 use tidemark_plan_language::{Plan, departure, describe};
 use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::setup::Setup;
@@ -13,7 +18,11 @@ use tidemark_stats::words::count;
 /// The set-up of a single run. Its times are those of the run, and so stretched by the plan's `time_scale`.
 #[must_use]
 pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
-    let mut setup = described(&record.plan.clone().scaled());
+    let scaled = record.plan.clone().scaled();
+    let mut setup = described(&scaled);
+    if figures.run.ended != Some(Milestone::Ended) {
+        setup.load = describe::load_until(&scaled, Duration::from_secs_f64(figures.run.ended_s));
+    }
     let struck = figures.faults.iter().map(|fault| fault.fault_type());
     let faults = describe::machine_fault_types(&record.plan).chain(struck);
     setup.store.extend(describe::storage(&record.plan, faults));
@@ -33,14 +42,20 @@ pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     }
 
     // The plan does not know the operations and the faults that a user adds to a cluster by hand.
-    if figures.run.by_hand {
-        setup.load = vec!["operations sent by hand".to_owned()];
+    let is_unused = is_real(&record.backend) && figures.run.operations == 0;
+    if figures.run.by_hand || is_unused {
+        let load = if figures.run.by_hand {
+            "operations sent by hand"
+        } else {
+            "none"
+        };
+        setup.load = vec![load.to_owned()];
         setup.operation_count.clear();
         setup.workload.clear();
         setup.is_closed_loop = false;
     }
-    if figures.run.by_hand || setup.faults.is_empty() {
-        setup.faults = Setup::of_figures(figures).faults;
+    if setup.faults.is_empty() || is_real(&record.backend) {
+        setup.faults.extend(unplanned_faults(&scaled, figures));
     }
     setup
 }
@@ -56,6 +71,29 @@ pub fn setup_of_cell<'a>(plan: &Plan, plans: impl IntoIterator<Item = &'a Plan>)
     let faults = plans.into_iter().flat_map(describe::machine_fault_types);
     setup.store.extend(describe::storage(plan, faults));
     setup
+}
+
+/// Describes the faults of a run that its plan does not have, which are those that a user has started by hand. `time_scale` must already be
+/// applied to `plan`.
+fn unplanned_faults(plan: &Plan, figures: &Figures) -> Vec<String> {
+    // The figures list a repeating fault once, with the start of its series.
+    let spans = text::fault_spans(plan).into_iter();
+    let mut planned: BTreeSet<_> = spans.map(|span| (span.extent().0, span.name)).collect();
+    planned.extend(steps(plan).into_iter().map(|step| (step.at, step.name)));
+    planned.retain(|(due, _)| due.as_secs_f64() <= figures.run.ended_s);
+
+    let phrases = Setup::of_figures(figures).faults;
+    let mut unplanned: Vec<_> = figures.faults.iter().zip(phrases).collect();
+    for (due, name) in planned {
+        // A user may start a fault with the same name, and a planned fault may strike late. So the one that is nearest in time counts.
+        let namesakes = (0..unplanned.len()).filter(|index| unplanned[*index].0.name == name);
+        let distance =
+            |index: &usize| Duration::from_secs_f64(unplanned[*index].0.from_s).abs_diff(due);
+        if let Some(nearest) = namesakes.min_by_key(distance) {
+            unplanned.remove(nearest);
+        }
+    }
+    unplanned.into_iter().map(|(_, phrase)| phrase).collect()
 }
 
 /// Explains to the reader why the figures count more operations than the workload began, and gives both numbers. Returns `None` if the

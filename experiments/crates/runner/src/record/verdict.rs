@@ -8,7 +8,7 @@ use crate::prediction::omissions;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::time::Duration;
-use tidemark_core::event::DiskEffect;
+use tidemark_core::event::{DiskEffect, Milestone};
 use tidemark_core::span::Span;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
 use tidemark_harness::strikes::Strikes;
@@ -40,12 +40,25 @@ impl RunFolder {
                 .unwrap_or_default(),
         );
         incidents.extend(self.read_if_there(OVERLOAD)?.map(Incident::Overload));
-        let blank = begin_verdict(figures, incidents, &record.plan);
+        let mut incidents = with_derived_incidents(incidents, figures, &record.plan);
+        if figures.run.ended == Some(Milestone::Interrupted) && self.is_open_ended(record) {
+            incidents.retain(|incident| *incident != Incident::CutShort);
+        }
+        let blank = begin(figures, incidents, &record.plan);
         let mut verdict = claims::of_run(blank, figures, histograms, record.plan.time_scale);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
         }
         Ok(verdict)
+    }
+
+    /// True if the user decides when the run is complete: it is steered by hand, and its plan has no faults, goals or promises that need
+    /// the whole duration.
+    fn is_open_ended(&self, record: &RunManifest) -> bool {
+        self.takes_manual_faults()
+            && record.plan.fault.is_empty()
+            && record.oracles.is_empty()
+            && !record.plan.checks_promises()
     }
 
     /// Notes that the machine did not keep up during the run.
@@ -123,7 +136,20 @@ impl RunFolder {
 /// Starts the verdict on a run that has just ended. `incidents` are those that its back-end has reported; this adds those that the figures
 /// and the plan show.
 #[must_use]
-pub fn begin_verdict(figures: &Figures, mut incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+pub fn begin_verdict(figures: &Figures, incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+    begin(
+        figures,
+        with_derived_incidents(incidents, figures, plan),
+        plan,
+    )
+}
+
+/// Adds the incidents that the figures and the plan show to those that a run's back-end has reported.
+fn with_derived_incidents(
+    mut incidents: Vec<Incident>,
+    figures: &Figures,
+    plan: &Plan,
+) -> Vec<Incident> {
     let mut in_figures = coverage::incidents(figures);
     // An overload that was noted during the run replaces the one that the figures show.
     let is_overload = |incident: &Incident| matches!(incident, Incident::Overload(_));
@@ -139,7 +165,7 @@ pub fn begin_verdict(figures: &Figures, mut incidents: Vec<Incident>, plan: &Pla
         let end = Duration::from_secs_f64(figures.run.ended_s);
         incidents.extend(Strikes::of_schedule(&plan.clone().scaled(), end).incidents());
     }
-    begin(figures, incidents, plan)
+    incidents
 }
 
 /// Starts a run's verdict, in which no goal or promise is judged yet. The verdict records what the run tested. The plan corrects that
