@@ -70,6 +70,9 @@ pub(super) struct UpArguments {
     /// Show the cluster in a browser, with buttons to break it.
     #[arg(long)]
     live: bool,
+    /// The port of the live view; by default 7300, or any free port if that is taken.
+    #[arg(long, value_name = "PORT", requires = "live")]
+    live_port: Option<u16>,
     #[command(flatten)]
     of: ClusterFolder,
 }
@@ -142,6 +145,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
             port: up.port,
             length: up.length,
             live: up.live,
+            live_port: up.live_port,
         })?,
         Command::Fault(fault) => {
             let request = ClusterFaultRequest {

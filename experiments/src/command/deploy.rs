@@ -31,6 +31,9 @@ pub(super) struct Arguments {
     /// Show the run in a browser, with buttons to break the cluster.
     #[arg(long)]
     live: bool,
+    /// The port of the live view; by default 7300, or any free port if that is taken.
+    #[arg(long, value_name = "PORT", requires = "live")]
+    live_port: Option<u16>,
     /// Folder for results.
     #[arg(long, default_value = "results")]
     out: PathBuf,
@@ -62,6 +65,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         jobs: None,
         shard: None,
         live: arguments.live,
+        live_port: arguments.live_port,
         hosts: Some(arguments.hosts),
         say: OutputFormat::json(arguments.json),
     };

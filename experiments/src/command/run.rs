@@ -76,6 +76,9 @@ pub(super) struct Arguments {
     /// Show the run in a browser, with buttons to break the cluster. It runs on real processes.
     #[arg(long, conflicts_with_all = ["backend", "shard"], help_heading = OUTPUT)]
     live: bool,
+    /// The port of the live view; by default 7300, or any free port if that is taken.
+    #[arg(long, value_name = "PORT", requires = "live", help_heading = OUTPUT)]
+    live_port: Option<u16>,
     /// Print a sweep's whole summary, also if it is longer than 40 lines.
     #[arg(long, help_heading = OUTPUT)]
     verbose: bool,
@@ -103,6 +106,7 @@ impl Arguments {
                 self.backend
             },
             live: self.live,
+            live_port: self.live_port,
             hosts: None,
             seed: self.changes.seed,
             sets: self.changes.sets,

@@ -34,7 +34,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }),
         _ => None,
     };
-    let server = Server::bind(&arguments.out, &[arguments.listen], protection)?;
+    let server = Server::bind(&arguments.out, arguments.listen, protection)?;
     print(&format!(
         "serving {} at {}\n",
         arguments.out.display(),

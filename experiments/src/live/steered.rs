@@ -1,6 +1,7 @@
 //! Runs on real processes with `--live`, or with nodes on other hosts.
 
 use crate::live::cluster::ControlService;
+use crate::live::serve::LiveView;
 use anyhow::anyhow;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::event::Milestone;
@@ -29,6 +30,8 @@ pub fn run(
         .live
         .then(|| ClusterLock::take(&request.out))
         .transpose()?;
+    let open_view = || LiveView::open(&request.out, request.live_port);
+    let view = request.live.then(open_view).transpose()?;
     let hosts = request
         .hosts
         .as_ref()
@@ -39,7 +42,8 @@ pub fn run(
         folder.write_manual_faults(&[])?;
     }
     let mut controls = lock
-        .map(|lock| ControlService::open(lock, &request.out, &folder, &record))
+        .zip(view)
+        .map(|(lock, view)| ControlService::open(lock, view, &folder, &record))
         .transpose()?;
     let mut execute = |run: &RunContext, folder: &RunFolder, _: &RunManifest| {
         let steering: &mut dyn LiveFaultInjector = match &mut controls {

@@ -70,6 +70,8 @@ pub struct RunOptions {
     pub shard: Option<Shard>,
     /// Whether to show the run in a browser, and take faults from there.
     pub live: bool,
+    /// The port of the live view; `None` for the usual one, or any free one if that is taken.
+    pub live_port: Option<u16>,
     /// The file that lists the hosts for the nodes; `None` to run them on this machine.
     pub hosts: Option<PathBuf>,
     /// The format for the figures.

@@ -2,7 +2,7 @@
 
 use super::faults::FaultTable;
 use super::service::{ControlCommand, ControlServer, internal, reply};
-use crate::live::serve::show;
+use crate::live::serve::LiveView;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use tidemark_core::clock::Clock;
@@ -22,8 +22,7 @@ pub(crate) struct ControlService {
     faults: FaultTable,
     lock: ClusterLock,
     cluster_record: ClusterRecord,
-    /// The folder for results, which contains `folder`.
-    out: PathBuf,
+    view: LiveView,
     folder: RunFolder,
     runtime: Runtime,
 }
@@ -31,7 +30,7 @@ pub(crate) struct ControlService {
 impl ControlService {
     pub(crate) fn open(
         lock: ClusterLock,
-        out: &Path,
+        view: LiveView,
         folder: &RunFolder,
         record: &RunManifest,
     ) -> anyhow::Result<Self> {
@@ -51,7 +50,7 @@ impl ControlService {
             server,
             faults: FaultTable::new(record.plan.clone(), folder),
             lock,
-            out: out.to_owned(),
+            view,
             folder: folder.clone(),
             runtime,
         })
@@ -59,6 +58,7 @@ impl ControlService {
 
     /// Closes the service, and tells the callers of `cluster down` where the report is.
     pub(crate) fn close(self) {
+        drop(self.view);
         drop(self.lock);
         let is_reported = Path::exists(&self.folder.path().join("report.html"));
         let reported = is_reported
@@ -120,7 +120,8 @@ impl LiveFaultInjector for ControlService {
         self.cluster_record.nodes = nodes;
         self.lock.say(&self.cluster_record)?;
         // A page that is opened before the record exists has its buttons disabled, so its address is printed only now.
-        show(&self.out, &self.folder)
+        self.view.announce(&self.folder);
+        Ok(())
     }
 
     fn steer(&mut self, run: &RunContext, target: &mut dyn FaultTarget) -> anyhow::Result<()> {

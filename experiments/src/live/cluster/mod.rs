@@ -12,7 +12,7 @@ mod welcome;
 
 pub(crate) use controls::ControlService;
 
-use crate::live::serve::show;
+use crate::live::serve::LiveView;
 use anyhow::{anyhow, ensure};
 use service::ControlServer;
 use std::io;
@@ -49,6 +49,8 @@ pub struct UpRequest {
     pub length: Span,
     /// Whether to show the cluster in a browser.
     pub live: bool,
+    /// The port of the live view; `None` for the usual one, or any free one if that is taken.
+    pub live_port: Option<u16>,
 }
 
 /// Keeps a cluster up until it is told to end, then writes the run's folder.
@@ -68,6 +70,8 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     let runtime = runtime()?;
     let server = ControlServer::open(request.port.unwrap_or(0), runtime.handle());
     let mut server = server.map_err(with_another_port)?;
+    let open_view = || LiveView::open(&request.out, request.live_port);
+    let view = request.live.then(open_view).transpose()?;
     let replay = replay(request, plan.seed);
     let (folder, record) =
         RunFolder::create(&request.out, &name, "real", &plan, Vec::new(), replay)?;
@@ -75,7 +79,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         plan: plan.clone().scaled(),
         progress,
     };
-    let _running = folder.mark_running()?;
+    let running = folder.mark_running()?;
     let mut has_started = false;
     let work = |cluster: &mut Cluster| {
         let up = ClusterRecord {
@@ -109,8 +113,8 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             tidemark_core::say!("{node} did not start: {reason}");
         }
         print(&welcome)?;
-        if request.live {
-            show(&request.out, &folder)?;
+        if let Some(view) = &view {
+            view.announce(&folder);
         }
         let served = supervisor.serve(&mut server);
         let ended = supervisor.end(served);
@@ -129,6 +133,9 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             )
         })
         .transpose();
+    // The view tells its browsers that the run is over, so it must close after the run's mark is gone.
+    drop(running);
+    drop(view);
     drop(lock);
     let reported = verdict.as_ref().map(|_| &folder);
     server.close(

@@ -67,9 +67,10 @@ impl KeptHints {
 }
 
 impl HintCounts {
-    /// The number of hints for each replica. `None` if the replica of some hint is unknown.
-    pub(super) fn by_replica(&self) -> Option<&BTreeMap<NodeId, u64>> {
-        (self.by_replica.values().sum::<u64>() == self.total).then_some(&self.by_replica)
+    /// The replicas that the hints are for. `None` if the replica of some hint is unknown.
+    pub(super) fn replicas(&self) -> Option<impl Iterator<Item = NodeId>> {
+        let is_complete = self.by_replica.values().sum::<u64>() == self.total;
+        is_complete.then(|| self.by_replica.keys().copied())
     }
 }
 
@@ -107,8 +108,9 @@ mod tests {
                 bytes: 0,
             })));
             let shown = hints.by_keeper.get(&keeper).map(|kept| {
-                let parts = kept.by_replica().into_iter().flatten();
-                let parts = Vec::from_iter(parts.map(|(node, count)| format!("{node}={count}")));
+                let parts = kept.replicas().into_iter().flatten();
+                let parts =
+                    Vec::from_iter(parts.map(|node| format!("{node}={}", kept.by_replica[&node])));
                 format!("{}: {}", kept.total, parts.join(" "))
             });
             assert_eq!(shown.unwrap_or_default(), expected, "{kind:?}");

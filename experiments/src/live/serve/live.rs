@@ -1,6 +1,6 @@
 //! The live view: its page, its stream of updates, and its buttons.
 
-use super::{HttpError, ServerState, document, picture, run_blocking};
+use super::{HttpError, ServerState, document, run_blocking, run_for_page};
 use crate::live::control;
 use anyhow::{Context as _, anyhow};
 use axum::extract::{Form, Query, State};
@@ -13,6 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::ClusterFaultRequest;
+use tidemark_harness::run_dir::RunManifest;
 use tidemark_plan_language::describe;
 use tidemark_runner::name::{read, shortened};
 use tidemark_runner::record::{ClusterRecord, RunFolder, results};
@@ -48,51 +49,59 @@ pub(super) async fn first(State(state): State<Arc<ServerState>>) -> Response {
     .await
 }
 
-/// Serves the frame of the live view, which the script then fills from [`events`]. Redirects to the report if the run is over.
+/// Serves the frame of the live view, which the script then fills from [`events`]. If the run is over, it redirects to the report, or says
+/// how to get one.
+///
+/// The buttons come first in their column, and nothing above them changes. So they never move under the pointer.
 pub(super) async fn page(
     State(state): State<Arc<ServerState>>,
     Query(query): Query<RunQuery>,
 ) -> Response {
-    run_blocking(move || {
+    run_for_page(move || {
         let (folder, record) = RunFolder::open(&state.path(&query.run)?)?;
         let run = state.name(folder.path());
-        let report = format!("/files/{run}/report.html");
         if !folder.is_running() {
-            return Ok(Redirect::to(&report).into_response());
+            return Ok(match report_url(&state, &folder) {
+                Some(report) => Redirect::to(&report).into_response(),
+                None => document(&record.name, &html! { h1 { (record.name) } p { (without_report(&record)) } }),
+            });
         }
         let plan = &record.plan;
         let body = html! {
-            header #live data-run=(run) {
+            header #live data-run=(run) data-ends-with-run[state.ends_with_run] {
                 h1 { (record.name) }
                 @if !plan.question.is_empty() { p { (plan.question) } }
                 p.muted {
                     "Started with: " (describe::store(plan).join(", "))
                     @if let Some(legend) = describe::quorum_legend(plan) { " (" (legend) ")" }
-                    ". " span #clock {}
                 }
-                p #notice role="status" data-report=(report) { noscript { "The live view needs JavaScript." } }
             }
             div.stage {
                 section {
-                    div #cluster {}
-                    (picture::link_legend())
-                }
-                section { div #calls {} div #repair {} }
-            }
-            div.columns {
-                section {
                     h2 { "Break it" }
                     (controls(&plan.members(), &run, is_controlled(&state, folder.path())))
+                    h2 { "What clients see" }
+                    div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
                 }
                 section {
-                    h2 { "Which nodes are up" }
-                    div #beliefs {}
+                    div #cluster {}
                     h2 { "Active faults" }
                     ul #faults {}
                 }
+                section {
+                    p #notice role="status" { noscript { "The live view needs JavaScript." } }
+                    p #clock {}
+                    div #calls {}
+                    div #repair {}
+                    h2 { "Which nodes are up" }
+                    div #beliefs {}
+                }
             }
-            h2 { "What clients see" }
-            div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
+            p.note.key {
+                b { "Cut off" } " separates a node from the other nodes. "
+                b { "Slow down" } " adds 200 ms to its links with them. "
+                b { "Heal" } " ends the faults that you started."
+            }
             p.note.key {
                 "A read is " b { "stale" } " if it misses a write that was complete when the read started. "
                 b { "Availability" } " is the share of operations that succeed. "
@@ -111,6 +120,30 @@ pub(super) async fn page(
         Ok(document(&record.name, &body))
     })
     .await
+}
+
+/// The URL of a run's report; `None` if it has none.
+fn report_url(state: &ServerState, run: &RunFolder) -> Option<String> {
+    let report = run.path().join("report.html");
+    report
+        .exists()
+        .then(|| format!("/files/{}", state.name(&report)))
+}
+
+/// Says that a run is over, and where its report is.
+fn ending(state: &ServerState, run: &RunFolder, record: &RunManifest) -> Markup {
+    html! {
+        @match report_url(state, run) {
+            None => (without_report(record)),
+            Some(_) if state.ends_with_run => { "The run is over. Its report is " code { (run.path().join("report.html").display()) } },
+            Some(report) => { "The run is over. " a href=(report) { "Read its report." } },
+        }
+    }
+}
+
+/// Says how to get the report of a run whose process ended before it wrote one.
+fn without_report(record: &RunManifest) -> Markup {
+    html! { "The run ended without a report. To write one, run " code { (record.manifest.command_on_folder("observe")) } }
 }
 
 /// The buttons that add and heal faults. They are disabled unless `is_controlled`.
@@ -149,30 +182,31 @@ fn controls(nodes: &[NodeId], run: &str, is_controlled: bool) -> Markup {
                 }
             } }
             form.controls method="post" action=(action) {
-                input name="rule" required aria-label="Any other fault, as in a plan" placeholder=r#"e.g. loss = 0.3, links = "peers""#;
+                input name="rule" required aria-label="Any other fault, as in a plan" placeholder="e.g. loss = 0.3";
                 button { "Add fault" }
             }
             form.controls method="post" action={ "/live/heal?run=" (run) } { button.heal { "Heal" } }
-        }
-        p.note.key {
-            b { "Cut off" } " separates a node from the other nodes. "
-            b { "Slow down" } " adds 200 ms to its links with them. "
-            b { "Heal" } " ends the faults that you started."
         }
         p.note #answer role="status" {}
     }
 }
 
-/// Streams the updates of a run as server-sent events, and ends with the event `over`.
+/// Streams the updates of a run as server-sent events, and ends with the event `over`, whose data is the notice for the page.
 pub(super) async fn events(
     State(state): State<Arc<ServerState>>,
     Query(query): Query<RunQuery>,
 ) -> Response {
     run_blocking(move || {
-        let over = tokio_stream::once(Event::default().event("over").data("over"));
         let path = state.path(&query.run)?;
-        let (folder, _) = RunFolder::open(&path)?;
-        if !folder.is_running() {
+        let (folder, record) = RunFolder::open(&path)?;
+        let is_running = folder.is_running();
+        let site = Arc::clone(&state);
+        // The stream is lazy, so this looks for the report only when the run is over.
+        let over = tokio_stream::once(()).map(move |()| {
+            let notice = ending(&site, &folder, &record).into_string();
+            Event::default().event("over").data(notice)
+        });
+        if !is_running {
             return Ok(Sse::new(over.map(Ok::<_, Infallible>)).into_response());
         }
         // A watch channel keeps only the latest update, so a slow browser skips updates instead of delaying the run.

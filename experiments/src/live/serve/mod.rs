@@ -4,6 +4,7 @@
 //! browser cannot delay a run.
 
 mod divergence;
+mod embedded;
 mod guard;
 mod hints;
 mod layout;
@@ -19,6 +20,7 @@ mod state;
 mod view;
 mod watcher;
 
+pub(crate) use embedded::LiveView;
 pub use guard::AccessControl;
 
 use anyhow::Context as _;
@@ -29,19 +31,17 @@ use axum::routing::{get, post};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use maud::{Markup, PreEscaped, html};
-use std::io::IsTerminal as _;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Component, Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_real::child::runtime;
 use tidemark_report::pages::document_with;
 use tidemark_report::timeline::SCRIPT;
-use tidemark_runner::record::RunFolder;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 use watcher::RunWatchers;
@@ -60,35 +60,29 @@ struct ServerState {
     watchers: RunWatchers,
     /// Held while a fault is checked and added, so that two quick clicks on its button cannot both find that it is not active yet.
     adding_fault: Mutex<()>,
+    /// True if the server is part of a run's process, so that it cannot serve that run's report.
+    ends_with_run: bool,
+    /// Becomes true when the server is to finish its responses and end.
+    is_closing: watch::Sender<bool>,
 }
 
 impl Server {
-    /// Listens at the first of these addresses that is free. Without `protection`, they must be on loopback.
+    /// Listens at an address. Without `protection`, it must be on loopback.
     pub fn bind(
         out: &Path,
-        addresses: &[SocketAddr],
+        address: SocketAddr,
         protection: Option<AccessControl>,
     ) -> anyhow::Result<Self> {
-        let address = addresses[0];
         if protection.is_none() && !address.ip().is_loopback() {
             let error = anyhow::anyhow!(
                 "{address} is not on loopback, so it needs TLS and a token; add --cert and --key"
             );
             return Err(error).class(ErrorClass::Usage);
         }
-        let listener = TcpListener::bind(addresses)
+        let listener = TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address}; choose another with --listen"))?;
-        listener.set_nonblocking(true)?;
-        let site = ServerState {
-            out: out.to_owned(),
-            protection,
-            watchers: RunWatchers::default(),
-            adding_fault: Mutex::default(),
-        };
-        Ok(Self {
-            listener,
-            site: Arc::new(site),
-        })
+        let site = Arc::new(ServerState::new(out, protection));
+        Ok(Self { listener, site })
     }
 
     /// The URL of the start page, with the token if the server needs one.
@@ -105,7 +99,7 @@ impl Server {
         })
     }
 
-    /// Serves until the process ends.
+    /// Serves until the process ends, or until the run that started the server closes it.
     pub fn serve(self) -> anyhow::Result<()> {
         let router = Router::new()
             .route("/", get(live::first))
@@ -129,57 +123,53 @@ impl Server {
                 guard::check,
             ))
             .with_state(Arc::clone(&self.site));
-        runtime()?.block_on(async {
+        self.listener.set_nonblocking(true)?;
+        let runtime = runtime()?;
+        let served = runtime.block_on(async {
             let listener = tokio::net::TcpListener::from_std(self.listener)?;
-            let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-            loop {
-                let slot = Arc::clone(&slots).acquire_owned().await?;
-                let Ok((stream, _)) = listener.accept().await else {
-                    sleep(ACCEPT_RETRY_PAUSE).await;
-                    continue;
-                };
-                let router = router.clone();
-                let site = Arc::clone(&self.site);
-                tokio::spawn(async move {
-                    match &site.protection {
-                        None => serve_http(Box::new(stream), router).await,
-                        Some(protection) => {
-                            if let Ok(Ok(stream)) =
-                                timeout(REQUEST_TIMEOUT, protection.tls.accept(stream)).await
-                            {
-                                serve_http(Box::new(stream), router).await;
-                            }
-                        }
-                    }
-                    drop(slot);
-                });
+            let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS.into()));
+            tokio::select! {
+                accepted = accept(listener, &router, &self.site, &slots) => accepted?,
+                () = self.site.closing() => {}
             }
-        })
+            // Every connection gives its slot back when it ends.
+            let _ = timeout(CLOSING_TIMEOUT, slots.acquire_many(MAX_CONNECTIONS.into())).await;
+            Ok(())
+        });
+        runtime.shutdown_background();
+        served
     }
 }
 
-/// Serves the live view of a run from a thread of this process. Prints its address, and opens it if there is a desktop.
-pub(crate) fn show(out: &Path, run: &RunFolder) -> anyhow::Result<()> {
-    let addresses = [PORT, 0].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
-    let server = Server::bind(out, &addresses, None)?;
-    let url = format!("{}live?run={}", server.url()?, server.site.name(run.path()));
-    std::thread::Builder::new()
-        .name("serve".to_owned())
-        .spawn(|| server.serve())?;
-    tidemark_core::say!("live view: {url}");
-    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"]
-        .iter()
-        .any(|name| std::env::var_os(name).is_some());
-    let is_mac = cfg!(target_os = "macos");
-    if (has_desktop || is_mac) && std::io::stderr().is_terminal() {
-        // If no browser opens, the user can still click on the printed address.
-        let _ = Command::new(if is_mac { "open" } else { "xdg-open" })
-            .arg(url)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn();
+/// Accepts connections for ever, and serves each in a task that holds one of the `slots`.
+async fn accept(
+    listener: tokio::net::TcpListener,
+    router: &Router,
+    site: &Arc<ServerState>,
+    slots: &Arc<Semaphore>,
+) -> anyhow::Result<()> {
+    loop {
+        let slot = Arc::clone(slots).acquire_owned().await?;
+        let Ok((stream, _)) = listener.accept().await else {
+            sleep(ACCEPT_RETRY_PAUSE).await;
+            continue;
+        };
+        let router = router.clone();
+        let site = Arc::clone(site);
+        tokio::spawn(async move {
+            match &site.protection {
+                None => serve_http(Box::new(stream), router, &site).await,
+                Some(protection) => {
+                    if let Ok(Ok(stream)) =
+                        timeout(REQUEST_TIMEOUT, protection.tls.accept(stream)).await
+                    {
+                        serve_http(Box::new(stream), router, &site).await;
+                    }
+                }
+            }
+            drop(slot);
+        });
     }
-    Ok(())
 }
 
 /// A connection with or without TLS.
@@ -187,16 +177,42 @@ trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
 /// Serves the HTTP requests of one connection until it closes.
-async fn serve_http(stream: Box<dyn ByteStream>, router: Router) {
+async fn serve_http(stream: Box<dyn ByteStream>, router: Router, site: &ServerState) {
     let service = hyper::service::service_fn(move |request| router.clone().oneshot(request));
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
         .header_read_timeout(REQUEST_TIMEOUT);
+    let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
     // An error means that the browser has gone.
-    let _ = http.serve_connection(TokioIo::new(stream), service).await;
+    tokio::select! {
+        _ = connection.as_mut() => return,
+        () = site.closing() => connection.as_mut().graceful_shutdown(),
+    }
+    let _ = connection.await;
 }
 
 impl ServerState {
+    fn new(out: &Path, protection: Option<AccessControl>) -> Self {
+        Self {
+            out: out.to_owned(),
+            protection,
+            watchers: RunWatchers::default(),
+            adding_fault: Mutex::default(),
+            ends_with_run: false,
+            is_closing: watch::Sender::new(false),
+        }
+    }
+
+    /// Waits until the server is told to end.
+    async fn closing(&self) {
+        // This cannot fail, because `self` holds the sender.
+        let _ = self
+            .is_closing
+            .subscribe()
+            .wait_for(|is_closing| *is_closing)
+            .await;
+    }
+
     /// Resolves a name to a path in the results folder. Fails if `..` or a symbolic link would lead out of that folder.
     fn path(&self, name: &str) -> Result<PathBuf, HttpError> {
         let path = self.out.join(name);
@@ -267,6 +283,21 @@ async fn run_blocking(
     .into_response()
 }
 
+/// Like [`run_blocking`], for a request that a browser shows as a page. An error becomes a page too, with a way back.
+async fn run_for_page(
+    work: impl FnOnce() -> Result<Response, HttpError> + Send + 'static,
+) -> Response {
+    let as_page = |HttpError(status, message)| {
+        let body = html! {
+            h1 { "This page cannot be shown" }
+            p { (message) }
+            p { a href="/results" { "Back to the results" } }
+        };
+        (status, document("Error", &body)).into_response()
+    };
+    run_blocking(move || Ok(work().unwrap_or_else(as_page))).await
+}
+
 /// Wraps a body in the page that all views share, with its navigation, style and script.
 fn document(title: &str, body: &Markup) -> Response {
     let head = html! {
@@ -286,7 +317,9 @@ fn document(title: &str, body: &Markup) -> Response {
 
 /// The default port of the web server.
 pub const PORT: u16 = 7300;
-const MAX_CONNECTIONS: usize = 512;
+const MAX_CONNECTIONS: u16 = 512;
+/// How long a server that is closing waits for browsers to take their last responses.
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a browser may take for a handshake, or for the head of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(50);

@@ -5,8 +5,8 @@ use super::layout::{
 };
 use super::links::LinkState;
 use super::membership::{Doubt, NodeMembership};
-use super::repair_view::key_name;
-use super::shares::KeyShare;
+use super::repair_view::{key_name, names};
+use super::shares::{KeyShare, Ring};
 use super::state::{Condition, RunState};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -17,26 +17,29 @@ use tidemark_stats::words::{counted, percent};
 pub(super) fn cluster(run: &RunState) -> Markup {
     let doubt = run.membership.doubt(run.until);
     // If the members are uncertain, so are their shares of the keys. Drawing the shares would make them look exact.
+    let ring = run.shares.ring.as_ref().filter(|_| doubt.is_none());
     let key = run.chosen_key.as_deref();
-    let mut shares = (run.shares.from(key.unwrap_or_default())).filter(|_| doubt.is_none());
-    let walk = shares.iter().flatten().map(|member| member.node);
-    let replicas = Vec::from_iter(walk.take(key.map_or(0, |_| run.plan.replicas())));
-    // The lowest name stays at the top, so that nodes with a single position never move.
-    if let Some(shares) = &mut shares {
-        let lowest = (0..shares.len()).min_by_key(|index| shares[*index].node);
-        shares.rotate_left(lowest.unwrap_or(0));
-    }
-    let shares = shares.as_deref();
+    let replicas_of = |(ring, key): (&Ring, _)| {
+        ring.partitioner
+            .preference(key, run.plan.replicas())
+            .to_vec()
+    };
+    let replicas = ring.zip(key).map(replicas_of).unwrap_or_default();
     let nodes = run.plan.members();
     let has_node = |condition| nodes.iter().any(|id| run.condition(*id) == condition);
     html! {
-        (drawing(run, shares, &replicas))
+        (drawing(run, ring, &replicas))
+        // The key's name stands below the picture, where it can cover no node.
         @if let Some(key) = key.filter(|_| !replicas.is_empty()) {
             p.walk {
-                "Walk clockwise from " b { (key_name(key)) } ". Its replicas are "
-                b { (Vec::from_iter(replicas.iter().map(NodeId::to_string)).join(", ")) } "."
+                span.symbol.dot {} "Key: " b { (key_name(key)) } br;
+                span.symbol.replica {} "Its replicas: " b { (names(replicas.iter().copied())) }
             }
         }
+        p.legend { "Links:" @for state in LINK_STATES {
+            @let look = look_of_link(state);
+            " " span class=(look.class) { (look.word) }
+        } }
         @for id in nodes.iter().filter(|id| run.membership.standing(**id).is_watched()) {
             // A node that is cut off believes all others down, which is of less interest.
             @let believers = run.believed_down_by(*id);
@@ -47,22 +50,14 @@ pub(super) fn cluster(run: &RunState) -> Markup {
         }
         (node_legend(run))
         p.legend {
-            @if shares.is_some() { "A member's arc is the share of keys for which it is the first replica. A member with many positions stands at its first one after the key." }
-            @else { "The members' shares of the keys are not known, so the ring has no arcs." }
+            @if let Some(ring) = ring {
+                "An arc is the share of keys whose first replica is that member."
+                @if ring.is_walkable { " A clockwise walk from a key meets its replicas." }
+            } @else { "The members' shares of the keys are not known, so the ring has no arcs." }
             @if has_node(Condition::Down) { " A crossed-out node is down." }
             @if has_node(Condition::Paused) { " A node with a yellow outline is paused." }
             @if has_node(Condition::Leader) { " A node with a thick outline is a leader: it decides the order of writes." }
         }
-    }
-}
-
-/// The legend of the lines between nodes.
-pub(super) fn link_legend() -> Markup {
-    html! {
-        p.legend { "Links:" @for state in LINK_STATES {
-            @let look = look_of_link(state);
-            " " span class=(look.class) { (look.word) }
-        } }
     }
 }
 
@@ -73,7 +68,7 @@ struct Look {
 }
 
 /// Draws the ring. `replicas` are those of the chosen key.
-fn drawing(run: &RunState, shares: Option<&[KeyShare]>, replicas: &[NodeId]) -> Markup {
+fn drawing(run: &RunState, ring: Option<&Ring>, replicas: &[NodeId]) -> Markup {
     // Without shares, the members are evenly spaced.
     let mut by_name = run.membership.members().nodes().to_vec();
     by_name.sort();
@@ -81,7 +76,7 @@ fn drawing(run: &RunState, shares: Option<&[KeyShare]>, replicas: &[NodeId]) -> 
     let even: Vec<_> = (by_name.iter())
         .map(|&node| KeyShare { node, share })
         .collect();
-    let members = shares.unwrap_or(&even);
+    let members = ring.map_or(&even, |ring| &ring.shares);
     let mut outsiders = run.plan.members();
     outsiders.retain(|node| !by_name.contains(node));
 
@@ -107,7 +102,7 @@ fn drawing(run: &RunState, shares: Option<&[KeyShare]>, replicas: &[NodeId]) -> 
     );
     html! {
         svg.ring.large[needs_room] viewBox=(view_box) role="img" aria-label="The nodes and their links; the legend and the tables say the same in words" {
-            @if shares.is_some() {
+            @if ring.is_some() {
                 @for (member, place) in member_places() { (arc(member, place)) }
             } @else {
                 circle.outline r=(RING_RADIUS) {}
@@ -117,30 +112,29 @@ fn drawing(run: &RunState, shares: Option<&[KeyShare]>, replicas: &[NodeId]) -> 
                 text.caption y=(ROWS_TOP - CAPTION_RISE) { "Not members" }
             }
             @for (id, disc) in &discs { g.replica[replicas.contains(id)] { (node(run, *id, *disc)) } }
-            @if let Some((key, (first, last))) = run.chosen_key.as_ref().zip(place_of(replicas.first()).zip(place_of(replicas.last()))) {
-                (walk(key, first, last))
+            @if let Some((first, last)) = place_of(replicas.first()).zip(place_of(replicas.last())) {
+                (key_mark(first, ring.is_some_and(|ring| ring.is_walkable).then_some(last)))
             }
         }
     }
 }
 
-/// Draws a key in the arc of its `first` replica, and an arrow that goes clockwise from there to its `last` one.
-fn walk(key: &[u8], first: &MemberPlace, last: &MemberPlace) -> Markup {
+/// Draws a key as a dot in the arc of its `first` replica. With its `last` replica, it also draws an arrow that goes clockwise to that one.
+fn key_mark(first: &MemberPlace, last: Option<&MemberPlace>) -> Markup {
     let from = first
         .arc
         .start
         .midpoint(first.arc.start.midpoint(first.arc.end));
-    let until = from + (last.arc.start.midpoint(last.arc.end) - from).rem_euclid(1.0);
     let on_ring = |angle| coordinates(Point::on_circle(angle, RING_RADIUS));
     let curve_to = |angle| format!("A{RING_RADIUS} {RING_RADIUS} 0 0 1 {}", on_ring(angle));
-    // Near the left or right edge, a centred label would be cut off, so it moves inwards by up to half its width.
-    let name = key_name(key);
-    let shift = -Point::on_circle(from, name.chars().count() as f64 * KEY_CHAR_WIDTH / 2.0).x;
     html! {
         g.key {
-            path.way d={ "M" (on_ring(from)) (curve_to(from.midpoint(until))) (curve_to(until)) } {}
-            path d="M-9,-8L7,0L-9,8Z" transform=(format!("translate({}) rotate({:.0})", on_ring(until), 360.0 * until)) {}
-            g transform={ "translate(" (on_ring(from)) ")" } { circle r="7" {} text.caption x=(rounded(shift)) y="-12" { (name) } }
+            @if let Some(last) = last {
+                @let until = from + (last.arc.start.midpoint(last.arc.end) - from).rem_euclid(1.0);
+                path.way d={ "M" (on_ring(from)) (curve_to(from.midpoint(until))) (curve_to(until)) } {}
+                path d="M-9,-8L7,0L-9,8Z" transform=(format!("translate({}) rotate({:.0})", on_ring(until), 360.0 * until)) {}
+            }
+            circle r="7" transform={ "translate(" (on_ring(from)) ")" } {}
         }
     }
 }
@@ -215,9 +209,8 @@ fn node_legend(run: &RunState) -> Markup {
         dl.standings {
             @for (standing, nodes) in &groups {
                 @let look = look_of_standing(*standing);
-                @let names: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
                 dt { span class={ "symbol " (look.class) } {} (look.word) }
-                dd class=(look.class) { b { (names.join(", ")) } " " span.muted { "(" (explain_standing(*standing)) ")" } }
+                dd class=(look.class) { b { (names(nodes.iter().copied())) } " " span.muted { "(" (explain_standing(*standing)) ")" } }
             }
         }
     }
@@ -295,8 +288,6 @@ const ARC_GAP: f64 = 0.004;
 const MAX_MEMBERS_WITH_HEALTHY_LINKS: usize = 12;
 /// If nodes are drawn smaller than this, the page gives the picture more room.
 const MIN_LEGIBLE_SCALE: f64 = 0.7;
-/// About the width of a character in the label of a key.
-const KEY_CHAR_WIDTH: f64 = 11.0;
 /// How far the baseline of the caption is above the rows of nodes that are not members.
 const CAPTION_RISE: f64 = 6.0;
 /// How far the baseline of a label such as "spare" is below its node's circle.

@@ -5,6 +5,7 @@ use super::state::{Condition, RunState};
 use maud::{Markup, html};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
+use tidemark_core::id::NodeId;
 use tidemark_history::Key;
 use tidemark_metrics::cause::RepairMechanism;
 use tidemark_stats::words::{count, counted};
@@ -51,7 +52,7 @@ fn differing_keys(run: &RunState) -> Markup {
     let is_any_down =
         (run.plan.members().iter()).any(|node| run.condition(*node) == Condition::Down);
     html! {
-        h3 { "Keys whose replicas differ" }
+        h3 { "Keys that differ" }
         p.total.down[!differing.is_empty()] { (count(differing.len() as u64)) " of " (keys) }
         p { (named.join(", ")) @if differing.len() > named.len() { ", …" } }
         @if run.divergence.is_partial { p.note.down { "Only the first " (keys) " are compared." } }
@@ -69,17 +70,16 @@ fn hints(run: &RunState) -> Markup {
     html! {
         h3 { "Hints waiting" }
         p.total.slow[total > 0] { (counted(total, "hints")) }
-        ul { @for (keeper, hints) in keepers { li {
+        ul { @for (keeper, hints) in keepers.iter().take(MAX_NAMED_KEEPERS) { li {
             // Whether the hints of a node that is down have survived is known only when it restarts.
             @if run.condition(*keeper) == Condition::Down {
                 (keeper) " had " (counted(hints.total, "hints")) " when it went down"
-            } @else if let Some(by_replica) = hints.by_replica() {
-                @let parts = by_replica.iter().map(|(replica, number)| format!("{} for {replica}", counted(*number, "hints")));
-                (keeper) " keeps " (Vec::from_iter(parts).join(", "))
             } @else {
                 (keeper) " keeps " (counted(hints.total, "hints"))
+                @if let Some(replicas) = hints.replicas() { " for " (names(replicas)) }
             }
         } } }
+        @if keepers.len() > MAX_NAMED_KEEPERS { p { "and " (counted((keepers.len() - MAX_NAMED_KEEPERS) as u64, "nodes")) " more" } }
         @if keepers.is_empty() { p.muted { "A node keeps a write as a hint while its replica is out of reach." } }
     }
 }
@@ -105,6 +105,11 @@ fn describe_burst(burst: &RepairBurst) -> Markup {
         (burst.replica) ": " (key_name(&burst.first_key))
         @if burst.more > 0 { " and " (count(burst.more)) " more" }
     }
+}
+
+/// The names of some nodes, separated by commas.
+pub(super) fn names(nodes: impl IntoIterator<Item = NodeId>) -> String {
+    Vec::from_iter(nodes.into_iter().map(|node| node.to_string())).join(", ")
 }
 
 /// A key in readable form, shortened to fit a column.
@@ -144,6 +149,7 @@ const COLUMNS: [Column; 4] = [
     },
 ];
 const MAX_NAMED_KEYS: usize = 8;
-const MAX_KEY_CHARS: usize = 24;
+const MAX_NAMED_KEEPERS: usize = 5;
+const MAX_KEY_CHARS: usize = 16;
 /// How long a new repair stands out on the page.
 const HIGHLIGHTED: Duration = Duration::from_secs(3);

@@ -86,7 +86,7 @@ impl Repairs {
 
 /// Repairs between the same two nodes share a line if they happen within this time.
 const BURST: Duration = Duration::from_secs(1);
-const MAX_BURSTS: usize = 4;
+const MAX_BURSTS: usize = 3;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! The pages about results: a list with a filter, two results side by side, and their files.
 
-use super::{HttpError, ServerState, document, run_blocking};
+use super::{HttpError, ServerState, document, run_for_page};
 use anyhow::anyhow;
 use axum::body::Body;
 use axum::extract::{Path as UrlPath, Query, State};
@@ -27,10 +27,19 @@ struct ResultRow {
     /// A short description for the list: the back-end, and either the seed of a run or the size of a sweep.
     about: String,
     question: String,
-    /// The command that produced the result. It is not shown, but the filter searches it.
+    /// The command that produced the result. It tells runs of the same plan apart.
     replay: String,
     figures: String,
-    is_running: bool,
+    state: ResultState,
+}
+
+/// How far a result has got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ResultState {
+    Running,
+    /// The run's process ended before it wrote the report.
+    Unreported,
+    Reported,
 }
 
 /// Serves the list of results that contain every word of the parameter `filter`.
@@ -38,7 +47,7 @@ pub(super) async fn list(
     State(site): State<Arc<ServerState>>,
     Query(parameters): QueryParameters,
 ) -> Response {
-    run_blocking(move || {
+    run_for_page(move || {
         let filter = values(&parameters, "filter").next().unwrap_or_default();
         let words: Vec<_> = filter.split_whitespace().map(str::to_lowercase).collect();
         let paths = site.out.exists().then(|| results(&site.out)).transpose()?.unwrap_or_default();
@@ -51,21 +60,25 @@ pub(super) async fn list(
                 input #filter type="search" name="filter" value=(filter) aria-label="Filter" placeholder="plan, back-end, date or setting";
                 button { "Filter" }
             }
-            @if rows.is_empty() {
-                p { "Nothing here" @if !words.is_empty() { " matches" } ". To watch a run, start " code { "tidemark run classroom --live" } "." }
-            } @else {
+            p #nothing hidden[!rows.is_empty()] {
+                @if rows.is_empty() && words.is_empty() {
+                    "There are no results yet. To watch a run, start " code { "tidemark run classroom --live" } "."
+                } @else { "No result matches the filter." }
+            }
+            @if !rows.is_empty() {
                 form action="/compare" {
                     ul.results { @for row in &rows { li data-text=(row.text()) {
-                        input type="checkbox" name="result" value=(row.name) disabled[row.is_running] aria-label={ "Compare " (row.plan) " of " (row.started) };
+                        input type="checkbox" name="result" value=(row.name) disabled[row.state != ResultState::Reported] aria-label={ "Compare " (row.plan) " of " (row.started) };
                         div {
                             @let name = site.name(Path::new(&row.name));
-                            a href=(if row.is_running { format!("/live?run={name}") } else { format!("/files/{name}/report.html") }) { b { (row.plan) } }
+                            a href=(if row.state == ResultState::Reported { format!("/files/{name}/report.html") } else { format!("/live?run={name}") }) { b { (row.plan) } }
                             " " span.muted { (row.about) " · " (row.started) }
                             p { (row.question) }
+                            p.muted { code { (row.replay) } }
                         }
-                        span class=(if row.is_running { "leader" } else { "" }) { (row.figures) }
+                        span.leader[row.state == ResultState::Running] { (row.figures) }
                     } } }
-                    div.controls.sticky { button { "Compare the two checked results" } }
+                    div.controls.sticky { button #compare { "Compare the two checked results" } }
                 }
                 @if rows.len() == MAX_ROWS { p.note { "These are the newest " (MAX_ROWS) ". Use the filter to find older ones." } }
             }
@@ -76,10 +89,14 @@ pub(super) async fn list(
 }
 
 impl ResultRow {
-    /// Builds the entry in the list of results for the folder `path`; `None` if that result is not running and has no report.
+    /// Builds the entry in the list of results for the folder `path`; `None` if there is nothing to show of it yet.
     fn of(site: &ServerState, path: &Path) -> Option<Self> {
         let name = path.strip_prefix(&site.out).ok()?;
-        let (about, question, manifest, is_running) =
+        let reported = path
+            .join("report.html")
+            .exists()
+            .then_some(ResultState::Reported);
+        let (about, question, manifest, state) =
             match (SweepFolder::open(path), RunFolder::open(path)) {
                 (Some((_, record)), _) => {
                     let sweep = record.sweep;
@@ -90,30 +107,39 @@ impl ResultRow {
                         format!("{} · {cells} · {seeds}", sweep.backend),
                         sweep.question,
                         Some(record.manifest),
-                        false,
+                        reported?,
                     )
                 }
                 (None, Ok((folder, run))) => (
                     format!("{} · seed {}", run.backend, run.plan.seed),
                     run.plan.question,
                     Some(run.manifest),
-                    folder.is_running(),
+                    if folder.is_running() {
+                        ResultState::Running
+                    } else {
+                        reported.or(folder.has_history().then_some(ResultState::Unreported))?
+                    },
                 ),
-                (None, Err(_)) => ("several sweeps".to_owned(), String::new(), None, false),
+                (None, Err(_)) => ("several sweeps".to_owned(), String::new(), None, reported?),
             };
         let folder = name.file_name()?.to_str()?;
         // A result's folder is named after its start: ten characters for the day, a separator, and eight for the time.
         let day = folder.get(..10)?;
         let time = folder.get(11..19)?.replace('-', ":");
-        (is_running || path.join("report.html").exists()).then(|| Self {
+        let figures = match state {
+            ResultState::Running => "running",
+            ResultState::Unreported => "ended without a report",
+            ResultState::Reported => "",
+        };
+        Some(Self {
             name: name.to_string_lossy().into_owned(),
             plan: name.parent().unwrap_or(name).to_string_lossy().into_owned(),
             started: format!("{day} {time} UTC"),
             about,
             question,
             replay: manifest.map(|manifest| manifest.replay).unwrap_or_default(),
-            figures: if is_running { "running" } else { "" }.to_owned(),
-            is_running,
+            figures: figures.to_owned(),
+            state,
         })
     }
 
@@ -155,10 +181,10 @@ pub(super) async fn compare(
     State(site): State<Arc<ServerState>>,
     Query(parameters): QueryParameters,
 ) -> Response {
-    run_blocking(move || {
+    run_for_page(move || {
         let mut paths = values(&parameters, "result").map(|name| site.path(name)).collect::<Result<Vec<_>, _>>()?;
         if paths.len() != 2 {
-            return Err(anyhow!("select exactly two results; you selected {}", paths.len()).into());
+            return Err(anyhow!("check exactly two results to compare them; you checked {}", paths.len()).into());
         }
         // The list has the newest first, but the older one is the baseline.
         paths.reverse();
@@ -180,7 +206,7 @@ pub(super) async fn file(
     State(site): State<Arc<ServerState>>,
     UrlPath(name): UrlPath<String>,
 ) -> Response {
-    run_blocking(move || {
+    run_for_page(move || {
         let path = site.path(&name)?;
         let file = std::fs::File::open(&path).ok();
         let Some(mut file) = file else {

@@ -1,12 +1,20 @@
 // The pages of `tidemark serve`. The server renders all text; this script only puts it in place.
 const part = (id) => document.getElementById(id);
 
-part("filter")?.addEventListener("input", ({ target }) => {
+if (part("filter")) {
+  const filter = part("filter"), rows = [...document.querySelectorAll(".results li")];
+  function apply() {
+    const words = filter.value.toLowerCase().split(/\s+/);
+    for (const row of rows) row.hidden = !words.every((word) => row.dataset.text.includes(word));
+    part("nothing").hidden = rows.some((row) => !row.hidden);
+    if (rows.length) part("compare").disabled = document.querySelectorAll(".results :checked").length !== 2;
+  }
   // The server has left out the rows that the submitted filter excludes.
-  if (target.defaultValue && !target.value) target.form.submit();
-  const words = target.value.toLowerCase().split(/\s+/);
-  for (const row of document.querySelectorAll(".results li")) row.hidden = !words.every((word) => row.dataset.text.includes(word));
-});
+  filter.oninput = () => filter.defaultValue && !filter.value && filter.form.submit();
+  addEventListener("input", apply);
+  // After "back", the browser restores the filter and the ticks without an input event.
+  addEventListener("pageshow", () => setTimeout(apply));
+}
 
 if (part("live")) {
   const run = part("live").dataset.run;
@@ -32,12 +40,21 @@ if (part("live")) {
     tell();
   };
 
+  // A notice takes the place of the clock. Links lead nowhere once the server has gone.
+  function announce(html, hasServer) {
+    notice.innerHTML = html;
+    part("clock").hidden = html !== "";
+    controls.disabled = isReadOnly || html !== "";
+    for (const link of document.querySelectorAll(".bar a")) link.style.visibility = hasServer ? "" : "hidden";
+  }
+
   const events = new EventSource(`/live/events?run=${run}`);
   events.onmessage = ({ data }) => {
     const { parts, timeline: plots, faults, from, until } = JSON.parse(data);
     if (!parts) return;
-    notice.textContent = "";
-    controls.disabled = isReadOnly;
+    announce("", true);
+    // An answer is about the faults that were active then.
+    if (parts.faults !== shown.faults) part("answer").textContent = "";
     for (const [id, html] of Object.entries(parts)) {
       // The list holds still while someone chooses from it.
       const isHeld = id === "reads" && (chosen || reads.matches(":focus-within:has(:focus-visible)") || matchMedia("(hover)").matches && reads.matches(":hover"));
@@ -46,14 +63,10 @@ if (part("live")) {
     plot({ bins: plots.all, width: plots.width_s, faults, from, until: Math.max(until, 1), size: 1, recent: 3 });
     if (Date.now() - toldAt > 1000) tell();
   };
-  events.onerror = () => {
-    controls.disabled = true;
-    notice.textContent = "Connection lost. If the run has ended, see its terminal for the report's path.";
-  };
-  events.addEventListener("over", () => {
+  events.onerror = () => announce("Connection lost. If the run was killed, <code>tidemark observe</code> writes its report.", false);
+  events.addEventListener("over", ({ data }) => {
     events.close();
-    controls.disabled = true;
-    notice.replaceChildren("The run is over. ", Object.assign(document.createElement("a"), { href: notice.dataset.report, textContent: "Read its report." }));
+    announce(data, !("endsWithRun" in part("live").dataset));
   });
 
   for (const form of document.forms) {

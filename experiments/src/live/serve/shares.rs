@@ -12,10 +12,19 @@ use tidemark_store_interface::system::OWN;
 /// The members' shares of the keys.
 #[derive(Default)]
 pub(super) struct KeyShares {
-    /// Each member's share of the keys, and the partitioner. `None` if the plan does not say where keys belong.
-    known: Option<(Vec<KeyShare>, Box<dyn Partitioner>)>,
+    /// `None` if the plan does not say where keys belong.
+    pub(super) ring: Option<Ring>,
     /// The members for which the shares were computed.
     members: MemberList,
+}
+
+/// The members as the picture shows them. Their order does not depend on any key, so they keep their places.
+pub(super) struct Ring {
+    /// The members in clockwise order, beginning with the lowest name.
+    pub(super) shares: Vec<KeyShare>,
+    /// True if a clockwise walk from any key meets its replicas. It does not if members have many positions.
+    pub(super) is_walkable: bool,
+    pub(super) partitioner: Box<dyn Partitioner>,
 }
 
 /// The share of all keys whose first replica is on one member.
@@ -33,17 +42,41 @@ impl KeyShares {
         }
         self.members = members.clone();
         let partitioner = partitioner_of(&plan.config(), members).ok();
-        self.known = partitioner.map(|partitioner| (estimate(&*partitioner, members), partitioner));
+        self.ring = partitioner.map(|partitioner| Ring::new(partitioner, members));
     }
+}
 
-    /// The shares in the order in which a walk around the ring from `key` meets the members.
-    pub(super) fn from(&self, key: &[u8]) -> Option<Vec<KeyShare>> {
-        let (shares, partitioner) = self.known.as_ref()?;
-        let walk = partitioner.preference(key, shares.len());
-        let mut shares = shares.clone();
-        // A member that holds no keys comes last.
-        shares.sort_by_key(|member| walk.iter().take_while(|node| **node != member.node).count());
-        Some(shares)
+impl Ring {
+    fn new(partitioner: Box<dyn Partitioner>, members: &MemberList) -> Self {
+        let mut shares = estimate(&*partitioner, members);
+        shares.sort_by_key(|member| member.node);
+
+        // With one position for each member, the walks from all keys meet the members in the same cyclic order.
+        let walk_from_lowest = |key: String| {
+            let mut walk = partitioner
+                .preference(key.as_bytes(), shares.len())
+                .to_vec();
+            let lowest = (0..walk.len()).min_by_key(|index| walk[*index]);
+            walk.rotate_left(lowest.unwrap_or(0));
+            walk
+        };
+        let mut walks = sample_keys().take(WALK_SAMPLES).map(walk_from_lowest);
+        let order = walks.next().unwrap_or_default();
+        let is_walkable = walks.all(|walk| walk == order);
+        if is_walkable {
+            // A member that holds no keys comes last.
+            shares.sort_by_key(|member| {
+                order
+                    .iter()
+                    .take_while(|node| **node != member.node)
+                    .count()
+            });
+        }
+        Self {
+            shares,
+            is_walkable,
+            partitioner,
+        }
     }
 }
 
@@ -57,7 +90,7 @@ fn has_first_replicas(plan: &Plan) -> bool {
 
 fn estimate(partitioner: &dyn Partitioner, members: &MemberList) -> Vec<KeyShare> {
     let mut key_counts: BTreeMap<NodeId, u32> = BTreeMap::new();
-    for key in (0..SHARE_SAMPLES).map(|number| format!("key{number}")) {
+    for key in sample_keys() {
         for first_replica in partitioner.preference(key.as_bytes(), 1) {
             *key_counts.entry(first_replica).or_default() += 1;
         }
@@ -70,6 +103,12 @@ fn estimate(partitioner: &dyn Partitioner, members: &MemberList) -> Vec<KeyShare
     members.nodes().iter().copied().map(share_of).collect()
 }
 
+fn sample_keys() -> impl Iterator<Item = String> {
+    (0..SHARE_SAMPLES).map(|number| format!("key{number}"))
+}
+
+/// The number of keys whose walks are compared.
+const WALK_SAMPLES: usize = 200;
 /// The number of keys that are placed to estimate the shares. A share is then within about one percentage point of the true one.
 const SHARE_SAMPLES: u32 = 10_000;
 
@@ -95,22 +134,28 @@ mod tests {
         }
     }
 
-    /// If this fails, a walk around the picture finds other replicas than the store has.
+    /// If this fails, a walk around the picture finds other replicas than the store has, or no ring is ever drawn with a walk.
     #[test]
-    fn a_walk_from_the_key_of_the_lecture_meets_its_replicas() {
-        let plan = tidemark_plan_language::UnresolvedPlan::read(
-            concat!(env!("CARGO_MANIFEST_DIR"), "/plans/quickstart.toml"),
-            &[],
-        )
-        .unwrap()
-        .plan("real")
-        .unwrap();
-        let mut shares = KeyShares::default();
-        shares.update(&plan, &MemberList::of(plan.nodes()));
-        let walk = shares.from(b"cart").unwrap();
-        assert_eq!(
-            Vec::from_iter(walk.iter().map(|member| member.node.number())),
-            [3, 1, 5, 2, 4]
-        );
+    fn a_walk_is_shown_only_if_it_meets_the_replicas() {
+        let members = MemberList::of((1..=5).map(NodeId::node));
+        let rings = ENTRIES
+            .iter()
+            .map(|entry| (entry.build)(&Options::new(), 1, &members).unwrap());
+        let rings = rings.map(|partitioner| Ring::new(partitioner, &members));
+        let (walkable, others): (Vec<_>, Vec<_>) = rings.partition(|ring| ring.is_walkable);
+        assert!(!walkable.is_empty() && !others.is_empty());
+        for ring in walkable {
+            for key in ["cart", "basket", "café"] {
+                let replicas = ring.partitioner.preference(key.as_bytes(), 3).to_vec();
+                let clockwise = ring
+                    .shares
+                    .iter()
+                    .map(|member| member.node)
+                    .cycle()
+                    .take(10);
+                let walk = clockwise.skip_while(|node| *node != replicas[0]).take(3);
+                assert_eq!(Vec::from_iter(walk), replicas, "{key}");
+            }
+        }
     }
 }

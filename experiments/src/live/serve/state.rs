@@ -8,7 +8,7 @@ use super::repairs::RepairLog;
 use super::shares::KeyShares;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation, OperationKind};
+use tidemark_core::event::{Event, MachineChange, Milestone, Operation, OperationKind};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_harness::run_dir::RunManifest;
@@ -25,6 +25,8 @@ pub(super) struct RunState {
     pub(super) now: Duration,
     /// The time up to which events have been processed. It trails `now`, because events take a moment to arrive.
     pub(super) until: Duration,
+    /// When the run ended; `None` while it goes on. Its process then still has to write the report.
+    pub(super) ended: Option<Duration>,
     /// Decides which reads are stale, and keeps a sample of those with their explanations.
     pub(super) narrator: StaleReadSampler,
     pub(super) timeline: Timeline,
@@ -63,6 +65,7 @@ impl RunState {
             plan: record.plan.clone().scaled(),
             now: Duration::ZERO,
             until: Duration::ZERO,
+            ended: None,
             narrator: StaleReadSampler::new(record.plan.view(), record.plan.time_scale),
             timeline: Timeline::new(TIMELINE_BIN),
             calls: VecDeque::new(),
@@ -137,6 +140,10 @@ impl RunState {
                 }
                 _ => {}
             },
+            Event::Milestone {
+                at,
+                milestone: Milestone::Ended | Milestone::Interrupted | Milestone::Aborted,
+            } => self.ended = Some(*at),
             Event::Upkeep(upkeep) => match (upkeep.kind, upkeep.peer) {
                 (
                     MaintenanceKind::BelievesUp

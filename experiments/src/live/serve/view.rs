@@ -1,11 +1,12 @@
 //! Renders the words and tables of the live view that change during a run.
 
+use super::repair_view::key_name;
 use super::state::RunState;
 use super::{picture, repair_view};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, OperationKind};
+use tidemark_core::event::{FaultSpan, OperationKind, RecordedValue};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_history::{Key, Values, VariantName};
@@ -14,17 +15,16 @@ use tidemark_stats::words::{counted, milliseconds};
 
 /// One update for the browsers: the HTML of each part by its element id, and the data of the plots.
 pub(super) fn update(run: &RunState) -> Value {
-    let until = run.until.as_secs();
+    let until = run.ended.unwrap_or(run.until).as_secs();
     let from = until.saturating_sub(SHOWN.as_secs());
     let faults = run
         .narrator
         .faults()
         .filter(|fault| fault.until.as_secs() >= from);
     let faults = faults.map(|fault| json!({ "name": fault.name, "from": fault.from.as_secs_f64(), "until": fault.until.as_secs_f64() }));
-    let end = run.plan.duration.0 + run.plan.settle.0;
     json!({
         "parts": {
-            "clock": format!("Running for {}; ends by itself after {}.", length(run.now.min(end)), length(end)),
+            "clock": clock(run),
             "cluster": picture::cluster(run).into_string(),
             "beliefs": beliefs(run).into_string(),
             "faults": in_force(run).into_string(),
@@ -37,6 +37,19 @@ pub(super) fn update(run: &RunState) -> Value {
         "from": from,
         "until": until,
     })
+}
+
+/// Says how long the run has lasted.
+fn clock(run: &RunState) -> String {
+    if let Some(ended) = run.ended {
+        return format!("Ended after {}; writing the report.", length(ended));
+    }
+    let end = run.plan.duration.0 + run.plan.settle.0;
+    let elapsed = length(run.now.min(end));
+    format!(
+        "Running for {elapsed}; ends by itself after {}.",
+        length(end)
+    )
 }
 
 /// A table of each node's true state, and of what it believes about the other nodes.
@@ -102,24 +115,48 @@ fn calls(run: &RunState) -> Markup {
             div.scroll { table {
                 thead { tr { @for head in ["operation", "sent to", "request", "value", "based on", "latency", "result"] { th { (head) } } } }
                 tbody { @for (call, is_stale) in &run.calls { tr {
-                    @let values = Values(call.values()).quoted();
                     th { (short(call.id)) }
                     td { (call.asked) }
-                    td { (VariantName(&call.kind)) " " (Key(&call.key)) }
-                    td.values title=(values) {
+                    td title=(Key(&call.key)) { (VariantName(&call.kind)) " " (key_name(&call.key)) }
+                    td.values title=(Values(call.values()).quoted()) {
                         @if call.kind == OperationKind::Get && call.versions.len() > 1 { b.paused { (call.versions.len()) " siblings" } " " }
-                        @if call.manual.is_some() { (values) }
+                        @if call.manual.is_some() { (abridged(call.values())) }
                     }
                     td { @if let Some(read) = call.context_from.filter(|source| *source != call.id) { (short(read)) } }
-                    td {
+                    td title=[call.is_timed_by_node().then_some("measured at the node")] {
                         (milliseconds(call.returned.saturating_sub(call.invoked).as_secs_f64() * 1e3))
-                        @if call.is_timed_by_node() { ", measured at the node" }
                     }
                     td.down[!call.is_served()].slow[*is_stale] { @if *is_stale { "stale" } @else { (call.status) } }
                 } } }
             } }
         }
     }
+}
+
+/// The starts of an operation's first few values, which fit into a row of the table.
+fn abridged(values: &[RecordedValue]) -> String {
+    let listed = &values[..values.len().min(MAX_LISTED_VALUES)];
+    let starts = listed.iter().map(|value| {
+        let max_chars = MAX_VALUE_CHARS / listed.len();
+        let text = value
+            .bytes
+            .utf8_chunks()
+            .next()
+            .map_or("", |chunk| chunk.valid());
+        let end = text.char_indices().nth(max_chars).map(|(end, _)| end);
+        // A value that is not text has no characters to count.
+        let end = end.unwrap_or(text.len().max(max_chars).min(value.bytes.len()));
+        RecordedValue {
+            bytes: value.bytes.slice(..end),
+            is_cut: value.is_cut || end < value.bytes.len(),
+        }
+    });
+    let rest = if listed.len() < values.len() {
+        ", …"
+    } else {
+        ""
+    };
+    Values(&Vec::from_iter(starts)).quoted() + rest
 }
 
 /// The list of the latest stale reads, each as a button that shows its explanation.
@@ -157,6 +194,9 @@ pub(super) const SHOWN: Duration = Duration::from_secs(60);
 /// With more nodes than this, the table of beliefs has one column of counts instead of a column for each node.
 const MAX_BELIEF_COLUMNS: usize = 12;
 const MAX_LISTED_READS: usize = 5;
+const MAX_LISTED_VALUES: usize = 4;
+/// How many characters of its values an operation shows. Its siblings share them.
+const MAX_VALUE_CHARS: usize = 24;
 
 #[cfg(test)]
 mod tests {
@@ -167,5 +207,20 @@ mod tests {
     fn lengths_of_time_have_their_units() {
         let lengths = [0, 12, 120, 3603].map(Duration::from_secs).map(length);
         assert_eq!(lengths, ["0 s", "12 s", "2 min", "1 h 3 s"]);
+    }
+
+    /// If this fails, long or many siblings fill the screen, or a value is cut within a character.
+    #[test]
+    fn values_are_abridged() {
+        let shown = |values: &[&'static [u8]]| {
+            let values = Vec::from_iter(values.iter().map(|value| bytes::Bytes::from(*value)));
+            abridged(&RecordedValue::list(&values, 256))
+        };
+        assert_eq!(shown(&[b"apples", b"pears"]), "“apples”, “pears”");
+        assert_eq!(
+            shown(&["crème brûlée".as_bytes(); 5]),
+            "“crème ”…, ".repeat(4) + "…"
+        );
+        assert_eq!(shown(&[&[0xff; 99]]), format!("“{}”…", "\\xff".repeat(24)));
     }
 }

@@ -22,6 +22,33 @@ fn the_pages_work_in_a_browser() {
     );
 }
 
+/// If this fails, a button or a node moves during a lecture, a projector lacks a part of the view, or keys and siblings cannot be read.
+#[test]
+fn the_view_holds_still_and_fits_a_projector() {
+    check_in_browser("lecture");
+}
+
+/// If this fails, a run that the user ends looks like an accident, or its report misstates its load or its faults.
+#[test]
+fn a_live_run_ends_normally_and_reports_what_happened() {
+    check_in_browser("ending");
+}
+
+/// If this fails, a class cannot use the shared view with its token, can use it without, or finds no way to the report of a killed run.
+#[test]
+fn the_shared_view_works_over_tls_and_outlives_its_cluster() {
+    let Some(()) = installed("openssl") else {
+        return;
+    };
+    check_in_browser("shared");
+}
+
+/// If this fails, the list of results forgets its filter, shows different runs alike, or leads to a page without a way back.
+#[test]
+fn the_list_of_results_keeps_its_filter_and_has_no_dead_end() {
+    check_in_browser("results");
+}
+
 /// If this fails, the live view or its buttons work only for some kinds of stores.
 #[test]
 fn faults_by_hand_reach_every_kind_of_system() {
@@ -64,14 +91,14 @@ fn faults_by_hand_reach_every_kind_of_system() {
         }
         let shows = |text: &str| curl(&["--max-time", "1", &at("events")]).contains(text);
         until("the view has both faults", || {
-            shows("class=\\\"cut") && shows("node down")
+            shows("line class=\\\"cut") && shows("node down")
         });
         assert!(
             curl(&["--header", &origin, "--data", "", &at("heal")])
                 .contains("Ended: partition-1, ")
         );
         until("the view is healed", || {
-            shows("No fault is active") && !shows("class=\\\"cut") && !shows("node down")
+            shows("No fault is active") && !shows("line class=\\\"cut") && !shows("node down")
         });
         ends(&mut tidemark(folder.path(), "cluster down"), 0);
         run.0.wait().unwrap();
@@ -240,6 +267,19 @@ fn beyond_loopback_it_needs_tls_and_a_token() {
     assert_eq!(status(&results.replace("https:", "http:"), &[]), "000");
     assert_eq!(status(&results, &["--oauth2-bearer", token]), "200");
     assert_eq!(status(&url, &["--location", "--cookie-jar", &jar]), "200");
+}
+
+/// Runs a scenario of `live_view.py`.
+fn check_in_browser(scenario: &str) {
+    let Some(python) = installed("chromium").and_then(|()| python()) else {
+        return;
+    };
+    let mut browser = Command::new(python);
+    browser.arg(source("tests/real/beyond/live_view.py"));
+    ends(
+        browser.arg(tidemark_test_support::program()).arg(scenario),
+        0,
+    );
 }
 
 fn status(url: &str, options: &[&str]) -> String {
