@@ -8,7 +8,7 @@ mod store;
 pub mod text;
 
 pub(crate) use changes::UserChanges;
-pub use load::{clients, extra_operations, load, workload};
+pub use load::{clients, extra_operations, load, load_until, workload};
 pub use store::{machine_fault_types, quorum_legend, repair, sites, storage, store};
 
 use super::{Fault, Plan};

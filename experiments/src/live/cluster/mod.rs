@@ -12,7 +12,7 @@ mod welcome;
 
 pub(crate) use controls::ControlService;
 
-use crate::live::serve::show;
+use crate::live::serve::LiveView;
 use anyhow::{anyhow, ensure};
 use service::ControlServer;
 use std::io;
@@ -50,6 +50,8 @@ pub struct UpRequest {
     pub length: Span,
     /// Whether to show the cluster in a browser.
     pub live: bool,
+    /// The port of the live view; `None` for the usual one, or any free one if that is taken.
+    pub live_port: Option<u16>,
 }
 
 /// Keeps a cluster up until it is told to end, then writes the run's folder.
@@ -69,6 +71,8 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     let runtime = runtime()?;
     let server = ControlServer::open(request.port.unwrap_or(0), runtime.handle());
     let mut server = server.map_err(with_another_port)?;
+    let open_view = || LiveView::open(&request.out, request.live_port);
+    let view = request.live.then(open_view).transpose()?;
     let replay = replay(request, plan.seed);
     let (folder, record) =
         RunFolder::create(&request.out, &name, "real", &plan, Vec::new(), replay)?;
@@ -76,7 +80,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         plan: plan.clone().scaled(),
         progress,
     };
-    let _running = folder.mark_running()?;
+    let running = folder.mark_running()?;
     let mut has_started = false;
     let work = |cluster: &mut Cluster| {
         let up = ClusterRecord {
@@ -110,8 +114,8 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             tidemark_core::say!("{node} did not start: {reason}");
         }
         print(&welcome)?;
-        if request.live {
-            show(&request.out, &folder)?;
+        if let Some(view) = &view {
+            view.announce(&folder);
         }
         let served = supervisor.serve(&mut server);
         let ended = supervisor.end(served);
@@ -130,6 +134,9 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             )
         })
         .transpose();
+    // The view tells its browsers that the run is over, so it must close after the run's mark is gone.
+    drop(running);
+    drop(view);
     drop(lock);
     let reported = verdict.as_ref().map(|_| &folder);
     server.close(
