@@ -51,6 +51,9 @@ pub struct FaultFigures {
     pub from_s: f64,
     /// When the fault ended, in seconds since the run's epoch.
     pub until_s: f64,
+    /// The start and the end of each occurrence, if the fault repeats. `from_s` and `until_s` then span the whole series.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub occurrences_s: Vec<(f64, f64)>,
     /// Messages touched by the fault.
     pub messages: MaybeMeasured<u64>,
     /// Operations of the load that had a message touched by the fault.
@@ -67,6 +70,13 @@ impl FaultFigures {
     #[must_use]
     pub fn fault_type(&self) -> FaultType {
         FaultType::from_name(&self.kind)
+    }
+
+    /// The start and the end, in seconds, of each period in which the fault was active.
+    pub fn periods_s(&self) -> impl Iterator<Item = (f64, f64)> {
+        let once = self.occurrences_s.is_empty();
+        let whole = once.then_some((self.from_s, self.until_s));
+        self.occurrences_s.iter().copied().chain(whole)
     }
 }
 
@@ -222,9 +232,10 @@ impl FaultExposure {
         };
 
         let log = run.course.faults();
-        let mut others = log.named(&span.name).iter().map(|index| &log.all()[*index]);
-        let moves = span.series.is_some()
-            && others.any(|other| other.series == span.series && other.about != span.about);
+        let namesakes = log.named(&span.name).iter().map(|index| &log.all()[*index]);
+        let occurrences =
+            namesakes.filter(|other| span.series.is_some() && other.series == span.series);
+        let moves = occurrences.clone().any(|other| other.about != span.about);
         let (from, until) = span.extent();
         FaultFigures {
             name: span.name.clone(),
@@ -232,6 +243,9 @@ impl FaultExposure {
             about: span.about.clone() + if moves { ", then others" } else { "" },
             from_s: from.as_secs_f64(),
             until_s: until.as_secs_f64(),
+            occurrences_s: occurrences
+                .map(|other| (other.from.as_secs_f64(), other.until.as_secs_f64()))
+                .collect(),
             messages,
             operations: run.if_recorded(DetailLevel::All, || affected.operations),
             machines: affected.machines,

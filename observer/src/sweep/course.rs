@@ -13,7 +13,8 @@ pub(super) struct RunCourse {
     pub(super) spans: Vec<NamedSpan>,
 }
 
-/// A fault, or a time window that the plan has named. Times are in seconds as the plan gives them, before `time_scale` multiplies them.
+/// One occurrence of a fault, or a time window that the plan has named. Times are in seconds as the plan gives them, before
+/// `time_scale` multiplies them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NamedSpan {
     pub name: String,
@@ -26,25 +27,32 @@ impl RunCourse {
     /// Extracts a run's figures over time, its faults and its named time windows. `scale` is the factor by which the run multiplied all
     /// times in its plan.
     pub(super) fn of(figures: &Figures, scale: f64) -> Self {
-        let span = |name: &String, from_s, until_s, is_fault| NamedSpan {
+        Self {
+            timeline: coarse_timeline(figures),
+            scale,
+            spans: NamedSpan::of_run(figures, scale),
+        }
+    }
+}
+
+impl NamedSpan {
+    /// Each occurrence of a run's faults, and then the time windows that its plan names. All times are divided by `scale`.
+    #[must_use]
+    pub fn of_run(figures: &Figures, scale: f64) -> Vec<Self> {
+        let span = move |name: &String, (from_s, until_s), is_fault| Self {
             name: name.clone(),
             from_s: from_s / scale,
             until_s: until_s / scale,
             is_fault,
         };
-        let faults = figures
-            .faults
-            .iter()
-            .map(|fault| span(&fault.name, fault.from_s, fault.until_s, true));
-        let windows = figures
-            .windows
-            .iter()
-            .map(|window| span(&window.name, window.from_s, window.until_s, false));
-        Self {
-            timeline: coarse_timeline(figures),
-            scale,
-            spans: faults.chain(windows).collect(),
-        }
+        let faults = figures.faults.iter().flat_map(|fault| {
+            let periods = fault.periods_s();
+            periods.map(move |period| span(&fault.name, period, true))
+        });
+        let windows = figures.windows.iter();
+        let windows =
+            windows.map(|window| span(&window.name, (window.from_s, window.until_s), false));
+        faults.chain(windows).collect()
     }
 }
 

@@ -45,6 +45,7 @@ pub fn figures() -> Figures {
             about: "n3 from all other nodes".to_owned(),
             from_s: 7.2,
             until_s: 13.2,
+            occurrences_s: Vec::new(),
             messages: MaybeMeasured::Known(31_204),
             operations: MaybeMeasured::Known(7_812),
             machines: 0,

@@ -1,11 +1,11 @@
 // The report's timeline: zooms in on a fault or a range, and filters by key.
 {
   const section = document.getElementById("explore");
-  const { timeline: data, faults, from, until } = JSON.parse(section.querySelector("script").textContent);
+  const { timeline: data, faults, shades, from, until } = JSON.parse(section.querySelector("script").textContent);
   const key = section.querySelector("select");
   let range = [from, until];
   const show = timeline(section.querySelector(".timeline"), (...dragged) => zoom(dragged, null));
-  const draw = () => show({ bins: key.value === "" ? data.all : data.keys[key.value][1], width: data.width_s, faults, from: range[0], until: range[1] });
+  const draw = () => show({ bins: key.value === "" ? data.all : data.keys[key.value][1], width: data.width_s, faults: shades, from: range[0], until: range[1] });
   function zoom(to, pressed) {
     range = to;
     for (const button of section.querySelectorAll("button")) button.setAttribute("aria-pressed", button === pressed);

@@ -17,8 +17,13 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
     let spans = faults.iter().map(
         |phase| json!({ "name": phase.label(), "from": phase.from_s, "until": phase.until_s }),
     );
+    let shades = figures.faults.iter().flat_map(|fault| {
+        let periods = fault.periods_s();
+        periods.map(|(from, until)| json!({ "name": fault.name, "from": from, "until": until }))
+    });
     let data = ScriptData {
         timeline,
+        shades: shades.collect(),
         faults: spans.collect(),
         from,
         until,
@@ -56,7 +61,10 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
 #[derive(Serialize)]
 struct ScriptData<'a> {
     timeline: &'a Timeline,
+    /// The phases with a fault, to which the buttons zoom.
     faults: Vec<Value>,
+    /// Each occurrence of each fault.
+    shades: Vec<Value>,
     from: f64,
     until: f64,
 }
