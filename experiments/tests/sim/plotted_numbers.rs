@@ -123,3 +123,21 @@ fn only_bounded_intervals_have_bands() {
         );
     }
 }
+
+/// If this fails, a plot shades the calm between the occurrences of a repeating fault, or a run does not store when they were.
+#[test]
+fn each_occurrence_of_a_repeating_fault_is_shaded() {
+    let bench = Workbench::with_plan(
+        "duration = '10s'
+        events = 'none'
+        client.rate = 50
+        fault = [{ at = '2s', every = '3s', for = '1s', links = 'peers', loss = 0.5 }]",
+    );
+    bench.says("run plan.toml", 0);
+    bench.says("plot results/latest --x time --y stale --out a.svg", 0);
+    for file in ["a.svg", "results/latest/plots/staleness.svg"] {
+        let drawn = std::fs::read_to_string(bench.0.path().join(file)).unwrap();
+        // Shades are the only shapes that are filled with orange.
+        assert_eq!(drawn.matches("fill=\"#E69F00\"").count(), 3, "{file}");
+    }
+}

@@ -4,7 +4,7 @@ use super::{Block, Document, Tone};
 use crate::main_figures::MainFigure;
 use crate::plot::Plot;
 use crate::terms::{linked, with_linked_heads};
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Markup, Render, html};
 
 impl Render for Document<'_> {
     fn render(&self) -> Markup {
@@ -57,15 +57,10 @@ fn table_of_figures(rows: &[MainFigure]) -> Markup {
 pub(crate) fn embedded(plot: &Plot, words: &str) -> Markup {
     html! {
         figure role="img" aria-label=(words) {
-            @if let Some(narrow) = plot.narrow_svg() { div.narrow { (svg(&narrow)) } }
-            div.scroll.wide { (svg(&plot.svg())) }
+            @if let Some(narrow) = plot.narrow_markup() { div.narrow { (narrow) } }
+            div.scroll.wide { (plot.markup()) }
         }
     }
-}
-
-/// Prepares an SVG file for embedding in HTML, which does not need the namespace.
-fn svg(text: &str) -> PreEscaped<String> {
-    PreEscaped(text.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1))
 }
 
 /// The width of a page on a wide screen, in characters.

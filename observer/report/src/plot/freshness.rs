@@ -1,73 +1,75 @@
 //! P(fresh | age): how likely a read is fresh, by the age of the newest complete write.
 
-use super::axis::{age, ages, linear};
-use super::sheet::{Drawing, Font, SERIES, TextAnchor};
+use super::chart::{Axis, Block, Chart, DataPoint, Form, Series, coordinates};
+use super::scale::{Datum, Scale};
+use super::style::Style;
 use tidemark_metrics::measured::{Figures, ZERO_AGE_MS};
-use tidemark_stats::rate::AgeBin;
 
-/// True if there is enough data to plot fresh reads against the age of the write: several points, at least one of them from enough reads.
-pub(super) fn applies(figures: &Figures) -> bool {
-    let curve = &figures.freshness.curve;
-    curve.len() > 1 && curve.iter().any(|bin| !bin.fresh.is_thin())
-}
-
-/// Draws the share of fresh reads against the age of the write. Dots with intervals and a fitted line show what reads returned. A dashed
-/// line shows the share that follows from when writes arrived at the replicas.
-pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
+/// The share of fresh reads in a run, and the share that follows from when writes arrived at the replicas. `None` without several ages, of
+/// which at least one has enough reads.
+pub(super) fn of_run(figures: &Figures) -> Option<Chart> {
+    let freshness = &figures.freshness;
     // With few reads of an age, the curve would follow single reads.
-    let curve = figures.freshness.curve.iter();
-    let curve: Vec<_> = curve.filter(|bin| !bin.fresh.is_thin()).collect();
-    let arrivals = figures
-        .freshness
+    let bins = freshness.curve.iter().filter(|bin| !bin.fresh.is_thin());
+    let oldest = bins.clone().map(|bin| bin.mean_ms).reduce(f64::max);
+    let oldest = oldest
+        .filter(|_| freshness.curve.len() > 1)?
+        .max(10.0 * ZERO_AGE_MS);
+    let reads = bins.map(|bin| {
+        let fresh = Datum::percent(bin.fresh.share?, (bin.fresh.low, bin.fresh.high));
+        Some(at_age(bin.mean_ms, fresh))
+    });
+    let mut series = vec![Series::new(Style::of(0), Form::Curve, reads).named("from reads")];
+
+    let arrivals = freshness
         .arrivals
         .known()
-        .map(|arrivals| arrivals.curve.as_slice())
-        .unwrap_or_default();
-    let oldest = curve
-        .iter()
-        .map(|bin| bin.mean_ms)
-        .fold(10.0 * ZERO_AGE_MS, f64::max);
-    let arrived = || arrivals.iter().filter(|(ms, _)| *ms <= oldest);
-    let lowest = curve
-        .iter()
-        .map(|bin| bin.fresh.low.min(bin.isotonic))
-        .chain(arrived().map(|(_, p)| *p))
-        .fold(1.0, f64::min);
-    let x = ages(oldest * 1.3, "age of the newest write, ms");
-
-    // The axis starts at the multiple of 5% below the lowest value.
-    let y = linear(
-        (lowest * 20.0 - 1e-9).floor().max(0.0) * 5.0,
-        100.0,
-        5.0,
-        "% of reads that were fresh, with 95% interval",
+        .into_iter()
+        .flat_map(|arrivals| &arrivals.curve);
+    let arrivals = arrivals.filter(|(ms, _)| *ms <= oldest);
+    let arrivals = Vec::from_iter(arrivals.map(|(ms, share)| at_age(*ms, 100.0 * share)));
+    let has_arrivals = !arrivals.is_empty();
+    series.extend(
+        has_arrivals
+            .then(|| Series::new(Style::of(1), Form::Line, arrivals).named("from arrivals")),
     );
-    let frame = sheet.frame("Freshness by age of the write", (56.0, 24.0), &x, &y);
-    let at = |ms: f64, p: f64| frame.at((age(ms), p * 100.0));
-
-    let arrived: Vec<_> = arrived().map(|(ms, p)| at(*ms, *p)).collect();
-    sheet.dashes(&arrived, SERIES[1], 2.0);
-    let fitted: Vec<_> = curve
-        .iter()
-        .map(|bin| at(bin.mean_ms, bin.isotonic))
-        .collect();
-    sheet.line(&fitted, SERIES[0], 2.0);
-    for bin in &curve {
-        let ends = [bin.fresh.low, bin.fresh.high].map(|p| at(bin.mean_ms, p));
-        sheet.line(&ends, SERIES[0], 1.0);
-        sheet.dot(at(bin.mean_ms, share(bin)), SERIES[0], 3.0);
-    }
-
-    let mut key = |rise: f64, text: &str, colour| {
-        let at = (frame.right, frame.bottom - rise);
-        sheet.text(at, text, TextAnchor::End, Font::label(colour).bold());
-    };
-    key(16.0, "— from reads", SERIES[0]);
-    if !arrived.is_empty() {
-        key(38.0, "- - from arrivals", SERIES[1]);
-    }
+    let arrivals = "The dashed line is estimated from when writes reached the replicas, and not from what reads returned.";
+    Some(chart(block(series)).remark_if(has_arrivals, arrivals))
 }
 
-fn share(bin: &AgeBin) -> f64 {
-    bin.fresh.share.unwrap_or_default()
+/// The share of reads of a set or a counter that had a write. `curve` has pairs of (age in ms, share).
+pub(super) fn of_curve(curve: &[(f64, f64)]) -> Chart {
+    let points = curve.iter().map(|(ms, share)| at_age(*ms, 100.0 * share));
+    let mut block = block(vec![Series::new(Style::of(0), Form::Curve, points)]);
+    block.x = Axis::new("time since the write was acknowledged", "ms", block.x.scale);
+    block.y = Axis::new("reads that had the write", "%", block.y.scale);
+    chart(block)
+}
+
+/// The chart of one panel by age.
+pub(super) fn chart(block: Block) -> Chart {
+    let mut chart = Chart::new("Freshness by age of the write", Vec::new());
+    chart.remarks.extend(remark_on_ages(&block));
+    chart.blocks.push(block);
+    chart
+}
+
+/// A panel for series of percentages by age.
+pub(super) fn block(series: Vec<Series>) -> Block {
+    let x = Scale::log_of(&coordinates(&series, |point| point.x));
+    let y = Scale::of_percentages(&coordinates(&series, |point| point.y));
+    let x = Axis::new("age of the newest complete write", "ms", x);
+    Block::new(x, Axis::new("fresh reads", "%", y), series)
+}
+
+/// A point at some age. All ages up to [`ZERO_AGE_MS`] count as that age, because the axis is logarithmic.
+pub(super) fn at_age(ms: f64, percent: impl Into<Datum>) -> DataPoint {
+    DataPoint::new(ms.max(ZERO_AGE_MS), percent)
+}
+
+/// The sentence that tells a reader what [`at_age`] does. `None` if no point of the panel is so young.
+pub(super) fn remark_on_ages(block: &Block) -> Option<String> {
+    let ages = coordinates(&block.panels[0].series, |point| point.x);
+    let applies = ages.iter().any(|age| age.value <= ZERO_AGE_MS);
+    applies.then(|| format!("Ages below {ZERO_AGE_MS} ms are drawn at {ZERO_AGE_MS} ms."))
 }

@@ -1,130 +1,105 @@
 //! The lag of each replica of a measurement, by the time of the write.
 
-use super::axis::linear;
-use super::sheet::{Drawing, Font, MUTED, PlotArea, SERIES, TextAnchor};
+use super::chart::{Axis, Block, Chart, DataPoint, Form, Series};
+use super::colour::COLOURS;
+use super::scale::Scale;
+use super::style::{DASHED, SMALL_DOT, SOLID, Style};
 use crate::replicas::{LagSample, LagSamples, ReplicaSamples};
-use plotters::style::RGBColor;
+use tidemark_metrics::sweep::over_time::NamedSpan;
 
-/// True if the lag of any write is known.
-pub(super) fn applies(all: &LagSamples) -> bool {
-    let mut replicas = all.replicas.iter();
-    replicas.any(|replica| longest_ms(replica).is_some())
-}
-
-/// Draws a line for each replica, and the legend below the axes.
-pub(super) fn draw(sheet: &mut Drawing, all: &LagSamples) {
+/// A line for each replica, with a marker at its longest lag. The line is dashed where the samples are lower bounds, and gives way to a
+/// shade where they are unknown. `None` if no lag is known.
+pub(super) fn chart(all: &LagSamples) -> Option<Chart> {
+    let top_ms = all
+        .replicas
+        .iter()
+        .filter_map(longest_ms)
+        .reduce(f64::max)?
+        .max(1.0);
+    let (unit_ms, unit) = if top_ms >= 2_000.0 {
+        (1e3, "s")
+    } else {
+        (1.0, "ms")
+    };
     let replicas = shown(all);
     let samples = replicas.iter().flat_map(|replica| &replica.samples);
     let end_s = samples.map(|sample| sample.at_s).fold(0.0, f64::max);
-    let longest = replicas.iter().filter_map(|replica| longest_ms(replica));
-    let top_ms = longest.fold(1.0, f64::max);
-    let (unit_ms, label) = match (top_ms >= 2_000.0, all.has_hidden_lag) {
-        (true, true) => (1e3, "seconds, at least"),
-        (true, false) => (1e3, "seconds"),
-        (false, true) => (1.0, "ms, at least"),
-        (false, false) => (1.0, "ms"),
-    };
-    let x = linear(0.0, end_s, sheet.ticks(), "time of the write, in seconds");
-    let y = linear(0.0, 1.08 * top_ms / unit_ms, 5.0, label);
 
-    let frame = sheet.frame("Lag over time", (64.0, 24.0), &x, &y);
-    // The sheet grows, to make room for the legend below the frame.
-    let legend = legend(all);
-    let legend_top = f64::from(sheet.size.1);
-    sheet.size.1 += (ROW * legend.len() as f64) as u32;
-
-    for (replica, colour) in replicas.iter().zip(SERIES) {
-        draw_replica(sheet, &frame, &replica.samples, unit_ms, colour);
-    }
-    for (row, LegendRow { text, colour }) in legend.into_iter().enumerate() {
-        let look = Font::label(colour);
-        let text = sheet.clip(&text, look, f64::from(sheet.size.0) - 32.0);
-        let at = (16.0, legend_top + ROW * (row as f64 + 0.3));
-        sheet.text(at, &text, TextAnchor::Start, look);
-    }
-}
-
-/// Draws the samples of one replica. Its line is dashed where they are lower bounds, and gives way to a shade where they are unknown.
-fn draw_replica(
-    sheet: &mut Drawing,
-    frame: &PlotArea,
-    samples: &[LagSample],
-    unit_ms: f64,
-    colour: RGBColor,
-) {
+    let point = |sample: LagSample| Some(DataPoint::new(sample.at_s, sample.lag?.ms / unit_ms));
     let is_lower_bound = |sample: &LagSample| sample.lag.map(|lag| lag.is_lower_bound);
-    let column = |sample: &LagSample| frame.x(sample.at_s) as u32;
-    let point = |sample: LagSample| Some(frame.at((sample.at_s, sample.lag?.ms / unit_ms)));
-    for stretch in samples.chunk_by(|left, right| is_lower_bound(left) == is_lower_bound(right)) {
-        // Of the samples in one column of pixels, only the worst is drawn. That keeps the file small, and hides no stall.
-        let columns = stretch.chunk_by(|left, right| column(left) == column(right));
-        let worst = columns.filter_map(LagSample::worst);
-        let points: Vec<_> = worst.filter_map(point).collect();
-        match (is_lower_bound(&stretch[0]), &points[..]) {
-            (None, _) => {
-                let left = frame.x(stretch[0].at_s);
-                let right = frame.x(stretch[stretch.len() - 1].at_s).max(left + 1.0);
-                sheet.bar((left, frame.top), (right, frame.bottom), colour, 0.15);
-            }
-            (Some(_), [only]) => sheet.dot(*only, colour, 2.0),
-            (Some(true), _) => sheet.dashes(&points, colour, 1.5),
-            (Some(false), _) => sheet.line(&points, colour, 1.5),
+    let column = |sample: &LagSample| (sample.at_s / end_s * COLUMNS) as u32;
+    let mut series = Vec::new();
+    let mut unknown = Vec::new();
+    for (index, replica) in replicas.iter().enumerate() {
+        let style = Style::of(index);
+        let worst = LagSample::worst(&replica.samples).and_then(point);
+        series.push(Series::new(style, Form::Points, worst).named(&replica.name));
+        for stretch in replica
+            .samples
+            .chunk_by(|left, right| is_lower_bound(left) == is_lower_bound(right))
+        {
+            let Some(is_lower_bound) = is_lower_bound(&stretch[0]) else {
+                unknown.push(NamedSpan {
+                    name: format!("lag of {} not known", replica.name),
+                    from_s: stretch[0].at_s,
+                    until_s: stretch[stretch.len() - 1].at_s,
+                    is_fault: false,
+                });
+                continue;
+            };
+            // Of the samples in one column, only the worst is drawn. That keeps the file small, and hides no stall.
+            let columns = stretch.chunk_by(|left, right| column(left) == column(right));
+            let points = columns.filter_map(LagSample::worst).map(point);
+            let style = style.with_dashes(if is_lower_bound { DASHED } else { SOLID });
+            series.push(Series::new(
+                style.with_marker(SMALL_DOT),
+                Form::Line,
+                points,
+            ));
         }
     }
-    if let Some(worst) = LagSample::worst(samples).and_then(point) {
-        sheet.dot(worst, colour, 4.0);
-    }
+
+    let mut samples = replicas.iter().flat_map(|replica| &replica.samples);
+    let has_lower_bounds = samples.any(|sample| is_lower_bound(sample) == Some(true));
+    let title = if all.has_hidden_lag {
+        "lag, at least"
+    } else {
+        "lag"
+    };
+    let x = Axis::new("time of the write", "s", Scale::linear(0.0, end_s));
+    let y = Axis::new(title, unit, Scale::linear(0.0, top_ms / unit_ms));
+    let chart = Chart::new(
+        "Lag over time",
+        vec![Block::new(x, y, series).shaded(unknown)],
+    )
+    .remark_if(has_lower_bounds, "Dashed: the true lag is longer.")
+    .remark_if(
+        replicas.len() < all.replicas.len(),
+        "Replicas with shorter lags are left out.",
+    );
+    Some(chart)
 }
 
 /// The replicas that are drawn. If there are more than colours, they are those with the longest lags.
 fn shown(all: &LagSamples) -> Vec<&ReplicaSamples> {
     let mut replicas: Vec<_> = all.replicas.iter().collect();
-    if replicas.len() > SERIES.len() {
+    if replicas.len() > COLOURS.len() {
         let longest = |replica| longest_ms(replica).unwrap_or(f64::INFINITY);
         replicas.sort_by(|left, right| longest(right).total_cmp(&longest(left)));
-        replicas.truncate(SERIES.len());
+        replicas.truncate(COLOURS.len());
     }
     replicas
-}
-
-struct LegendRow {
-    text: String,
-    colour: RGBColor,
-}
-
-/// The name of each replica in its colour, and then what the marks in this plot mean.
-fn legend(all: &LagSamples) -> Vec<LegendRow> {
-    let replicas = shown(all);
-    let lags = || {
-        let samples = replicas.iter().flat_map(|replica| &replica.samples);
-        samples.map(|sample| sample.lag)
-    };
-    let notes = [
-        (replicas.len() < all.replicas.len()).then_some("replicas with shorter lags are left out"),
-        (lags().flatten().any(|lag| lag.is_lower_bound))
-            .then_some("dashed: the true lag is longer"),
-        (lags().any(|lag| lag.is_none())).then_some("shaded: the lag is not known"),
-    ];
-    let row = |text: &str, colour| LegendRow {
-        text: text.to_owned(),
-        colour,
-    };
-    let names = replicas.iter().zip(SERIES);
-    let names = names.map(|(replica, colour)| row(&replica.name, colour));
-    let notes = notes.into_iter().flatten().map(|note| row(note, MUTED));
-    names.chain(notes).collect()
 }
 
 fn longest_ms(replica: &ReplicaSamples) -> Option<f64> {
     Some(LagSample::worst(&replica.samples)?.lag?.ms)
 }
 
-/// The height of a row of the legend.
-const ROW: f64 = 22.0;
+/// The number of columns into which the time is divided. Each is about a pixel wide.
+const COLUMNS: f64 = 700.0;
 
 #[cfg(test)]
 mod tests {
-    use super::super::sheet::{SIZE, Shape};
     use super::*;
     use crate::replicas::LagTime;
 
@@ -148,19 +123,14 @@ mod tests {
                 samples: (0..20_000).map(sample).collect(),
             }],
         };
-        let mut sheet = Drawing::new(SIZE);
-        draw(&mut sheet, &all);
-        let lines = sheet.marks().iter().filter_map(|mark| match mark {
-            Shape::Line { points, colour, .. } if *colour == SERIES[0] => Some(points),
-            _ => None,
-        });
-        let [before_gap, after_gap] = lines.collect::<Vec<_>>()[..] else {
-            panic!("{sheet:?}")
+        let chart = chart(&all).unwrap();
+        let lines = Vec::from_iter(chart.series().filter(|series| series.form == Form::Line));
+        let [before_gap, after_gap] = lines[..] else {
+            panic!("there are {} lines", lines.len())
         };
-        assert!(before_gap.len() + after_gap.len() < SIZE.0 as usize);
-        let upper_half = before_gap
-            .iter()
-            .filter(|(_, y)| *y < f64::from(SIZE.1) / 2.0);
-        assert_eq!(upper_half.count(), 1);
+        assert!(before_gap.points.len() + after_gap.points.len() <= 700);
+        let points = before_gap.points.iter().flatten();
+        assert_eq!(points.filter(|point| point.y.value == 11.8).count(), 1);
+        assert_eq!(chart.blocks[0].panels[0].spans[0].from_s, 50.0);
     }
 }

@@ -1,76 +1,58 @@
-//! Latency percentiles of successful operations by kind, on an axis that shows the tail.
+//! Latency percentiles of successful operations, on an axis that shows the tail.
 
-use super::axis::{logarithmic, nines, percentiles};
-use super::sheet::{Drawing, Font, SERIES, TextAnchor};
+use super::chart::{Axis, Block, Chart, DataPoint, Form, Series, coordinates};
+use super::scale::Scale;
+use super::style::Style;
 use tidemark_core::event::Outcome;
-use tidemark_metrics::measured::{Figures, LatencyCurve};
+use tidemark_metrics::measured::Figures;
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words::kind;
 
-pub(super) fn applies(figures: &Figures) -> bool {
-    rows(figures).next().is_some()
-}
-
-/// Draws a line of percentiles for each kind of operation, with the name at its end.
-pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
-    let all_points = || rows(figures).flat_map(|row| points(figures, row));
-    let slowest = all_points().map(|(_, ms)| ms).fold(1.0, f64::max);
-    let fastest = all_points()
-        .map(|(_, ms)| ms)
-        .fold(slowest / 10.0, f64::min);
-    let max_nines = all_points().map(|(nines, _)| nines).fold(1.0, f64::max);
-    let x = percentiles(max_nines, "percentile of successful operations");
-    let y = logarithmic(
-        fastest,
-        slowest * 1.2,
-        "latency from the intended start, ms",
-    );
-    let frame = sheet.frame("Latency of reads and writes", (64.0, 96.0), &x, &y);
-
-    let mut ends = Vec::new();
-    for (row, colour) in rows(figures).zip(SERIES) {
-        let line: Vec<_> = points(figures, row)
-            .map(|(nines, ms)| frame.at((nines, ms.log10())))
-            .collect();
-        sheet.line(&line, colour, 2.0);
-        if let Some(end) = line.last() {
-            ends.push((*end, row, colour));
+/// A line for each kind of operation that succeeded often enough. `None` if there is no such kind.
+pub(super) fn chart(figures: &Figures) -> Option<Chart> {
+    let mut series = Vec::new();
+    for curve in &figures.latency {
+        let observations = figures.observations(&curve.mean());
+        if curve.outcome == Outcome::Ok && curve.percentiles.len() > 1 && observations >= FEW {
+            // Percentiles that are too high for the number of observations are left out.
+            let points = points(&curve.percentiles, 1.0 - 1.0 / observations as f64);
+            series.push(
+                Series::new(Style::of(series.len()), Form::Line, points).named(kind(curve.kind)),
+            );
         }
     }
-
-    // Place the names from top to bottom, and push each one down if it would overlap the one above.
-    ends.sort_by(|((_, a), ..), ((_, b), ..)| a.total_cmp(b));
-    let mut free = f64::NEG_INFINITY;
-    for ((right, end), row, colour) in ends {
-        let at = end.max(free);
-        free = at + 18.0;
-        sheet.text(
-            (right + 8.0, at),
-            kind(row.kind),
-            TextAnchor::Start,
-            Font::label(colour).bold(),
-        );
-    }
+    let title = "Latency of reads and writes";
+    (!series.is_empty()).then(|| {
+        Chart::new(
+            title,
+            vec![block("latency from the intended start", series)],
+        )
+    })
 }
 
-/// The latency distributions to draw: those of successful operations, with enough observations.
-fn rows(figures: &Figures) -> impl Iterator<Item = &LatencyCurve> {
-    figures
-        .latency
+/// A panel for series of latencies by percentile.
+pub(super) fn block(title: &str, series: Vec<Series>) -> Block {
+    let percentiles = coordinates(&series, |point| point.x);
+    let highest = percentiles
         .iter()
-        .filter(|row| row.outcome == Outcome::Ok && row.percentiles.len() > 1)
-        .filter(|row| figures.observations(&row.mean()) >= FEW)
+        .map(|percentile| percentile.value)
+        .fold(90.0, f64::max);
+    let x = Axis::new(
+        "percentile of successful operations",
+        "",
+        Scale::of_tail(highest),
+    );
+    let y = Scale::log_of(&coordinates(&series, |point| point.y));
+    Block::new(x, Axis::new(title, "ms", y), series)
 }
 
-/// A distribution's percentiles as (number of nines, ms). Percentiles too high for the number of observations are left out.
-fn points<'a>(
-    figures: &Figures,
-    row: &'a LatencyCurve,
-) -> impl Iterator<Item = (f64, f64)> + use<'a> {
-    let resolved = 1.0 - 1.0 / figures.observations(&row.mean()).max(2) as f64;
-    let within = row
-        .percentiles
+/// Converts pairs of (share, ms) to points, up to the share `highest`.
+pub(super) fn points(percentiles: &[(f64, f64)], highest: f64) -> impl Iterator<Item = DataPoint> {
+    let shown = percentiles
         .iter()
-        .filter(move |(share, _)| *share <= resolved);
-    within.map(|(share, ms)| (nines(*share), ms.max(0.001)))
+        .filter(move |(share, _)| *share <= highest);
+    shown.map(|(share, ms)| DataPoint::new(100.0 * share, ms.max(SHORTEST_MS)))
 }
+
+/// Shorter latencies are drawn as this one, because the axis is logarithmic.
+pub(super) const SHORTEST_MS: f64 = 0.001;

@@ -1,44 +1,57 @@
 //! Plots of a run, a sweep, a prediction or a ring layout, as SVG, PNG or PDF.
 //!
+//! Each kind of plot builds a [`Chart`], which knows nothing of pixels. [`lay_out`] turns any chart into a [`Drawing`], a list of shapes that
+//! the modules `svg`, `png` and `pdf` write out.
+//!
 //! Plots with nothing to show are left out. So are plots of a run that would show percentages of fewer than
 //! [`FEW`](tidemark_stats::rate::FEW) operations.
 
+// From a chart to a file.
+mod chart;
+mod colour;
+mod font;
+mod layout;
+mod pdf;
+mod png;
+mod scale;
+mod sheet;
+mod style;
+mod svg;
+
+// The kinds of plot.
 mod availability;
-mod axis;
 mod choices;
 mod clock_distance;
 mod freshness;
 mod grid;
 mod lag;
 mod latency;
+mod over_time;
 mod overlay;
 mod overview;
-mod paint;
-mod pdf;
 mod requests;
 mod ring;
-mod scale;
-mod seen;
-mod sheet;
 mod siblings;
 mod staleness;
 mod sweep;
 
 pub use requests::Requests;
-pub use sheet::missing_letters;
 pub use sweep::{default_options, render_chosen, render_planned, render_report};
 
 use crate::doubts;
 use crate::replicas::LagSamples;
-use overlay::family::{self, Group};
-use sheet::{Drawing, NARROW, SIZE};
+use chart::Chart;
+use layout::{Layout, lay_out};
+use maud::Markup;
+use sheet::{Drawing, Shape};
+use std::collections::BTreeSet;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::ring::RingFigures;
-use tidemark_metrics::sweep::RunsByCell;
-use tidemark_metrics::sweep::SweepFigures;
 use tidemark_metrics::sweep::choice::ChoiceTable;
 use tidemark_metrics::sweep::overlay::{PredictionOverlay, groups};
+use tidemark_metrics::sweep::plot::PlotOptions;
 use tidemark_metrics::sweep::shown::ShownFigures;
+use tidemark_metrics::sweep::{RunsByCell, SweepFigures};
 use tidemark_metrics::timeline::Timeline;
 
 /// A finished plot.
@@ -66,46 +79,27 @@ pub enum ReportSection {
 }
 
 impl Plot {
-    fn new(name: &str, sheet: Drawing) -> Self {
+    fn new(name: &str, chart: &Chart, width: u32) -> Self {
+        Self::of_layout(name, lay_out(chart, Drawing::new(width)))
+    }
+
+    fn of_layout(name: &str, Layout { sheet, caption }: Layout) -> Self {
         Self {
             name: name.to_owned(),
             sheet,
             narrow: None,
             paper: None,
-            caption: String::new(),
+            caption,
             chapter: ReportSection::Results,
             csv: None,
         }
     }
 
-    /// Draws `data` on a sheet of this size.
-    fn of_size<D: ?Sized>(
-        name: &str,
-        caption: &str,
-        size: (u32, u32),
-        data: &D,
-        draw: fn(&mut Drawing, &D),
-    ) -> Self {
-        let mut sheet = Drawing::new(size);
-        draw(&mut sheet, data);
+    /// Draws a chart twice: in the usual width, and for the screen of a phone.
+    fn in_two_widths(name: &str, chart: &Chart) -> Self {
         Self {
-            caption: caption.to_owned(),
-            ..Self::new(name, sheet)
-        }
-    }
-
-    /// Draws `data` twice: in the usual size, and for the screen of a phone.
-    fn in_two_sizes<D: ?Sized>(
-        name: &str,
-        caption: &str,
-        data: &D,
-        draw: fn(&mut Drawing, &D),
-    ) -> Self {
-        let mut narrow = Drawing::new(NARROW);
-        draw(&mut narrow, data);
-        Self {
-            narrow: Some(narrow),
-            ..Self::of_size(name, caption, SIZE, data, draw)
+            narrow: Some(lay_out(chart, Drawing::new(NARROW_WIDTH)).sheet),
+            ..Self::new(name, chart, WIDTH)
         }
     }
 
@@ -127,22 +121,26 @@ impl Plot {
         self.csv.as_deref()
     }
 
-    /// Draws the plot as SVG, for the web.
+    /// Draws the plot as an SVG file.
     #[must_use]
     pub fn svg(&self) -> String {
-        paint::svg(&self.sheet)
+        svg::svg(&self.sheet, Some(svg::NAMESPACE)).into_string() + "\n"
     }
 
-    /// Draws the plot as SVG for the screen of a phone, if it has such a form.
-    #[must_use]
-    pub fn narrow_svg(&self) -> Option<String> {
-        self.narrow.as_ref().map(paint::svg)
+    /// Draws the plot as an element of an HTML page.
+    pub(crate) fn markup(&self) -> Markup {
+        svg::svg(&self.sheet, None)
+    }
+
+    /// Like [`Plot::markup`], for the screen of a phone, if the plot has such a form.
+    pub(crate) fn narrow_markup(&self) -> Option<Markup> {
+        self.narrow.as_ref().map(|sheet| svg::svg(sheet, None))
     }
 
     /// Draws the plot as PNG, with two pixels per logical pixel.
     #[must_use]
     pub fn png(&self) -> Vec<u8> {
-        paint::png(&self.sheet)
+        png::png(&self.sheet)
     }
 
     /// Draws the plot as PDF, for papers.
@@ -155,41 +153,24 @@ impl Plot {
 /// Draws all plots of a run that have something to show.
 #[must_use]
 pub fn render(figures: &Figures) -> Vec<Plot> {
-    let mut plots = Vec::new();
-    let mut add =
-        |name, caption, draw| plots.push(Plot::in_two_sizes(name, caption, figures, draw));
-    if staleness::applies(figures) {
-        let caption =
-            "The share of stale reads over time. Faults are shaded; the band is the 95% interval.";
-        add("staleness", caption, staleness::draw);
-    }
-    if availability::applies(figures) {
-        let caption = "The share of reads and writes that succeeded, by phase.";
-        add("availability", caption, availability::draw);
-    }
-    if freshness::applies(figures) {
-        let caption = "The share of fresh reads by the age of the newest complete write.";
-        add("freshness", caption, freshness::draw);
-    }
-    if latency::applies(figures) {
-        let caption = "Latency percentiles. On the axis, 90, 99 and 99.9% are equally far apart.";
-        add("latency", caption, latency::draw);
-    }
-    if siblings::applies(figures) {
-        let caption = "How many versions reads returned.";
-        add("siblings", caption, siblings::draw);
-    }
-    plots
+    let charts = [
+        ("staleness", staleness::chart(figures)),
+        ("availability", availability::chart(figures)),
+        ("freshness", freshness::of_run(figures)),
+        ("latency", latency::chart(figures)),
+        ("siblings", siblings::chart(figures)),
+    ];
+    let plots = charts.map(|(name, chart)| Some(Plot::in_two_widths(name, &chart?)));
+    plots.into_iter().flatten().collect()
 }
 
 /// Draws the plot that opens a run's report. It is not among those of [`render`], so that no run spends time on a PNG file of it. `None`
 /// if the run has too little to show.
 pub(crate) fn render_overview(figures: &Figures, counts: &Timeline) -> Option<Plot> {
-    let overview = overview::Overview::of(figures, counts)?;
+    let chart = overview::chart(figures, counts)?;
     Some(Plot {
-        narrow: Some(overview.draw(overview::NARROW_WIDTH)),
-        caption: "Stale reads, availability and the load over time. Faults are shaded.".to_owned(),
-        ..Plot::new("over-time", overview.draw(overview::WIDTH))
+        narrow: Some(lay_out(&chart, Drawing::new(overview::NARROW_WIDTH)).sheet),
+        ..Plot::new("over-time", &chart, overview::WIDTH)
     })
 }
 
@@ -200,26 +181,20 @@ pub const CLOCK_DISTANCE_FILE: &str = tidemark_metrics::metric::clock_distance::
 /// [`CLOCK_DISTANCE_FILE`]. `None` if no read lagged behind.
 #[must_use]
 pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
-    let caption = "The mean clock distance of reads over time. Faults are shaded.";
-    let series = clock_distance::Series::read(figures, table);
-    clock_distance::applies(&series)
-        .then(|| Plot::in_two_sizes("clock-distance", caption, &series, clock_distance::draw))
+    clock_distance::chart(figures, table).map(|chart| Plot::in_two_widths("clock-distance", &chart))
 }
 
 /// Plots the share of reads that saw a write against the write's age. `curve` has pairs of (age in ms, share). `None` for fewer than two
 /// points.
 #[must_use]
 pub fn render_visibility_curve(curve: &[(f64, f64)]) -> Option<Plot> {
-    let caption = "The share of reads that had a write, by the age of that write.";
-    (curve.len() > 1).then(|| Plot::in_two_sizes("freshness", caption, curve, seen::draw))
+    (curve.len() > 1).then(|| Plot::in_two_widths("freshness", &freshness::of_curve(curve)))
 }
 
 /// Draws the latency of each request of a test over time. `None` without requests.
 #[must_use]
 pub fn render_requests(requests: &Requests) -> Option<Plot> {
-    let caption = "The latency of each request over time. Partitions are shaded.";
-    let has_requests = requests.by_outcome.iter().any(|points| !points.is_empty());
-    has_requests.then(|| Plot::in_two_sizes("requests", caption, requests, requests::draw))
+    requests::chart(requests).map(|chart| Plot::in_two_widths("requests", &chart))
 }
 
 /// The name of the plot that [`render_lag`] draws.
@@ -228,58 +203,33 @@ pub(crate) const LAG_PLOT: &str = "lag";
 /// Draws the lag of each replica of a measurement over time. `None` if no lag is known.
 #[must_use]
 pub fn render_lag(samples: &LagSamples) -> Option<Plot> {
-    let caption = "The lag of each replica, by the time of the write.";
-    lag::applies(samples).then(|| Plot::in_two_sizes(LAG_PLOT, caption, samples, lag::draw))
+    lag::chart(samples).map(|chart| Plot::in_two_widths(LAG_PLOT, &chart))
 }
 
 /// Draws a plot with a fixed layout, if one suits the sweep. A sweep with an axis named `choice` gets a comparison of the alternatives on
 /// that axis. Any other sweep may get the grid of figures on failure detection.
-fn render_fixed(figures: &SweepFigures, samples: &RunsByCell) -> Option<Plot> {
+fn render_fixed(
+    figures: &SweepFigures,
+    samples: &RunsByCell,
+    options: &PlotOptions,
+) -> Option<Plot> {
     if ChoiceTable::of(figures).is_none() && !grid::applies(figures) {
         return None;
     }
     let doubts = doubts::of_sweep(&figures.figures, samples);
     let figures = &ShownFigures::new(figures, &doubts);
-    if let Some(choices) = figures.choices() {
-        let caption = "The figures of each choice under each condition. A line through a marker is its 95% interval.";
-        let draw = || {
-            Plot::of_size(
-                "choices",
-                caption,
-                choices::size(&choices),
-                &choices,
-                choices::draw,
-            )
-        };
-        return choices::applies(&choices).then(draw);
+    match figures.choices() {
+        Some(choices) => choices::chart(&choices, options)
+            .map(|chart| Plot::new(CHOICES, &chart, choices::WIDTH)),
+        None => {
+            grid::applies(figures).then(|| Plot::new("detection", &grid::chart(figures), WIDTH))
+        }
     }
-    let caption =
-        "Time to detect a crash, false positives per minute, and their duration, for every cell.";
-    grid::applies(figures).then(|| {
-        Plot::of_size(
-            "detection",
-            caption,
-            grid::size(figures),
-            figures,
-            grid::draw,
-        )
-    })
 }
 
 /// Draws freshness by age for one cell, with a curve for each back-end and for the prediction.
 pub fn render_overlay(overlay: &PredictionOverlay) -> Vec<Plot> {
-    let caption =
-        "The share of fresh reads by age, for each back-end and the prediction, if there is one.";
-    let draw = || {
-        Plot::of_size(
-            "freshness",
-            caption,
-            SIZE,
-            overlay,
-            overlay::freshness::draw,
-        )
-    };
-    Vec::from_iter(overlay::freshness::applies(overlay).then(draw))
+    Vec::from_iter(overlay::of_cell(overlay).map(|chart| Plot::new("freshness", &chart, WIDTH)))
 }
 
 /// Draws the plots that compare predictions with measurements, one for each group of cells that has a prediction. Each plot is named after
@@ -297,19 +247,10 @@ pub(crate) fn render_predicted(figures: &SweepFigures) -> Vec<Plot> {
         };
         let words = file.split(|c: char| !c.is_alphanumeric());
         let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-        let caption = format!(
-            "P(fresh) by age, and latency of reads and writes: lines are predicted, and markers are measured. The cells are those of {title}."
-        );
-        let group = Group { title, cells };
+        let chart = overlay::of_group(&title, &cells);
         plots.push(Plot {
             chapter: ReportSection::Prediction,
-            ..Plot::of_size(
-                &words.join("-"),
-                &caption,
-                family::SIZE,
-                &group,
-                family::draw,
-            )
+            ..Plot::new(&words.join("-"), &chart, overlay::GROUP_WIDTH)
         });
     }
     plots
@@ -318,13 +259,37 @@ pub(crate) fn render_predicted(figures: &SweepFigures) -> Vec<Plot> {
 /// Draws each node's share of the keys in a ring layout. `None` without nodes.
 #[must_use]
 pub fn render_ring(figures: &RingFigures) -> Option<Plot> {
-    let caption =
-        "Each node's share of the keys, and the share that moves when nodes join or leave.";
-    ring::applies(figures).then(|| Plot::of_size("ring", caption, SIZE, figures, ring::draw))
+    ring::chart(figures).map(|chart| Plot::new("ring", &chart, WIDTH))
 }
+
+/// A warning that names the letters of these plots that PDF and PNG cannot show. `None` if the font has them all.
+#[must_use]
+pub fn missing_letters(plots: &[Plot]) -> Option<String> {
+    let sheets = plots
+        .iter()
+        .flat_map(|plot| plot.paper.iter().chain([&plot.sheet]));
+    let mut missing = BTreeSet::new();
+    for mark in sheets.flat_map(|sheet| &sheet.marks) {
+        if let Shape::Text { text, look, .. } = mark {
+            missing.extend(text.chars().filter(|letter| look.lacks(*letter)));
+        }
+    }
+    let letters: String = missing.into_iter().collect();
+    (!letters.is_empty()).then(|| format!(
+        "the font of plots lacks the letters {letters:?}, so PDF and PNG show boxes instead; use SVG, which a browser draws with its own \
+         fonts and can print as PDF"
+    ))
+}
+
+const CHOICES: &str = "choices";
+/// The width of most plots, in logical pixels.
+const WIDTH: u32 = 800;
+/// The width of plots for the screen of a phone.
+const NARROW_WIDTH: u32 = 440;
 
 #[cfg(test)]
 mod tests {
+    use super::layout::tests::assert_legible;
     use super::*;
     use tidemark_core::id::NodeId;
     use tidemark_metrics::ring::{KeyMovement, NodeShares, OwnershipShares};
@@ -343,12 +308,12 @@ mod tests {
             assert!(drawn > 20, "{} shows only {drawn} things", plot.name);
 
             let pixels = plot.png();
-            let reader = png::Decoder::new(pixels.as_slice())
+            let reader = ::png::Decoder::new(pixels.as_slice())
                 .read_info()
                 .expect(&plot.name);
             assert_eq!(
                 (reader.info().width, reader.info().height),
-                (1_600, 840),
+                (1_600, 2 * plot.sheet.size.1),
                 "{}",
                 plot.name
             );
@@ -378,41 +343,94 @@ mod tests {
             }],
         };
         assert_eq!(render_ring(&figures), None);
-        // The sheet itself and the bar of what moves are two more.
-        for (nodes, bars) in [(5, 3 * 5 + 2), (100, 100 + 2)] {
+        for (nodes, bars) in [(5, 3 * 5), (24, 3 * 24), (100, 100)] {
             let node = |number| NodeShares {
                 node: NodeId::node(number),
                 shares,
             };
             figures.nodes = (1..=nodes).map(node).collect();
-            let svg = render_ring(&figures).expect("it has nodes").svg();
-            assert_eq!(svg.matches("<rect").count(), bars);
+            let chart = ring::chart(&figures).expect("it has nodes");
+            let series = chart.blocks[0].panels[0].series.iter();
+            let series = series.filter(|series| series.form == chart::Form::Bars);
+            assert_eq!(
+                series.map(|series| series.points.len()).sum::<usize>(),
+                bars
+            );
+            assert_legible(&render_ring(&figures).unwrap().sheet, "ring");
         }
     }
 
+    /// If this fails, a plot of a run has a text that is cut off, or on top of another.
     #[test]
-    fn texts_begin_on_the_sheet_however_long_they_are() {
-        let mut figures = sample::figures();
-        figures.phases[1].name = "a name that goes on ".repeat(20);
-        figures.faults[0].name = figures.phases[1].name.clone();
-        for plot in render(&figures) {
-            let svg = plot.svg();
-            let document = roxmltree::Document::parse(&svg).expect(&plot.name);
-            for text in document
-                .descendants()
-                .filter(|node| node.has_tag_name("text"))
-            {
-                let [x, y] = ["x", "y"]
-                    .map(|name| text.attribute(name).and_then(|at| at.parse::<u32>().ok()));
-                let inside = x.is_some_and(|x| x < SIZE.0 * 4) && y.is_some_and(|y| y < SIZE.1 * 4);
-                assert!(
-                    inside,
-                    "{:?} of {} is off the sheet",
-                    text.text(),
-                    plot.name
-                );
+    fn the_plots_of_a_run_are_legible_however_long_its_names_are() {
+        for name in ["cut".to_owned(), "a name that goes on ".repeat(20)] {
+            let mut figures = sample::figures();
+            figures.phases[1].name.clone_from(&name);
+            figures.faults[0].name = name;
+            let overview = render_overview(&figures, &Timeline::default());
+            for plot in render(&figures).into_iter().chain(overview) {
+                assert_legible(&plot.sheet, &plot.name);
+                assert_legible(&plot.narrow.unwrap(), &plot.name);
             }
         }
+    }
+
+    /// If this fails, a plot of a prediction or of a test's requests has a text that is cut off, or on top of another.
+    #[test]
+    fn the_plots_of_predictions_and_requests_are_legible() {
+        let mut figures = tidemark_test_support::sweeps::figures();
+        figures.overlays = tidemark_test_support::overlays::overlays();
+        figures.overlays[0].case = "a name that goes on ".repeat(10);
+        let requests = Requests {
+            by_outcome: [vec![(0.0, 0.0), (9.0, 4.0)], Vec::new(), vec![(5.0, 5e3)]],
+            faults: vec![(1.0, 2.0), (8.0, 30.0)],
+        };
+        let mut plots = render_predicted(&figures);
+        plots.extend(figures.overlays.iter().flat_map(render_overlay));
+        plots.extend(render_requests(&requests));
+        plots.extend(render_visibility_curve(&[(0.0, 0.2), (50.0, 1.0)]));
+        assert_eq!(plots.len(), 2 + 3 + 2);
+        for plot in plots {
+            assert_legible(&plot.sheet, &plot.name);
+        }
+    }
+
+    /// If this fails, the calm between the occurrences of a repeating fault is shaded too.
+    #[test]
+    fn each_occurrence_of_a_fault_has_its_own_shade() {
+        let mut figures = sample::figures();
+        figures.faults[0].occurrences_s = vec![(7.2, 8.2), (9.7, 10.7), (12.2, 13.2)];
+        let shades = |plot: &Plot| {
+            let is_shade = |mark: &&Shape| {
+                matches!(
+                    mark,
+                    Shape::Bar {
+                        colour: colour::FAULT,
+                        ..
+                    }
+                )
+            };
+            plot.sheet.marks.iter().filter(is_shade).count()
+        };
+        assert_eq!(shades(&render(&figures)[0]), 3);
+        let three_strips = render_overview(&figures, &Timeline::default()).unwrap();
+        assert_eq!(shades(&three_strips), 3 * 3);
+    }
+
+    /// If this fails, the line of fresh reads runs above its points where older writes are missed more often.
+    #[test]
+    fn the_line_of_fresh_reads_goes_through_the_measured_shares() {
+        let mut figures = sample::figures();
+        for bin in &mut figures.freshness.curve {
+            bin.fresh = sample::rate(750, 1_000);
+            bin.isotonic = 0.98;
+        }
+        let chart = freshness::of_run(&figures).unwrap();
+        let from_reads = chart
+            .series()
+            .filter(|series| series.name != "from arrivals");
+        let mut points = from_reads.flat_map(|series| series.points.iter().flatten());
+        assert!(points.all(|point| point.y.value == 75.0));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Draws sheets as PDF, for papers. Letters are outlines, so that no font has to be embedded or found.
 
-use super::sheet::{Drawing, Font, Shape, TextAnchor};
+use super::font::{Font, TEXT};
+use super::sheet::{Drawing, Shape, TextAnchor};
 use ab_glyph::{Font as _, GlyphId, OutlineCurve, Point};
 use pdf_writer::types::LineJoinStyle;
 use pdf_writer::{Content, Finish as _, Name, Pdf, Rect, Ref};
@@ -20,7 +21,7 @@ pub(super) fn pdf(sheet: &Drawing) -> Vec<u8> {
     let scale = sheet.scale as f32;
     page.content.transform([scale, 0.0, 0.0, scale, 0.0, 0.0]);
     page.content.set_line_join(LineJoinStyle::RoundJoin);
-    for mark in sheet.marks() {
+    for mark in &sheet.marks {
         page.mark(mark);
     }
     page.finish((size.0 * scale, size.1 * scale))
@@ -80,15 +81,6 @@ impl Page {
                 anchor,
                 look,
             } => self.text(*at, text, *anchor, *look),
-            Shape::Upright { at, text, look } => {
-                let x = at.0 as f32;
-                let y = self.height - at.1 as f32;
-                self.content.save_state();
-                self.content.transform([0.0, 1.0, -1.0, 0.0, x, y]);
-                let origin = (0.0, f64::from(self.height));
-                self.text(origin, text, TextAnchor::Middle, *look);
-                self.content.restore_state();
-            }
         }
     }
 
@@ -123,20 +115,24 @@ impl Page {
     /// Draws a text as outlines, at the size that browsers give it in the SVG.
     fn text(&mut self, (x, y): (f64, f64), text: &str, anchor: TextAnchor, look: Font) {
         let font = look.face();
-        let scale = look.size as f32 / 1.24 / font.units_per_em().unwrap_or(1_000.0);
+        let scale = look.pixels_per_unit() as f32;
         let letters: Vec<_> = text.chars().map(|letter| font.glyph_id(letter)).collect();
         let advance = |letter: &GlyphId| font.h_advance_unscaled(*letter) * scale;
         let width: f32 = letters.iter().map(advance).sum();
-        let mut left = x as f32
-            - match anchor {
-                TextAnchor::Start => 0.0,
-                TextAnchor::Middle => width / 2.0,
-                TextAnchor::End => width,
-            };
+        // The text's direction is given by the cosine and the sine of its angle.
+        let (mut left, cos, sin) = match anchor {
+            TextAnchor::Start => (0.0, 1.0, 0.0),
+            TextAnchor::Middle => (-width / 2.0, 1.0, 0.0),
+            TextAnchor::End => (-width, 1.0, 0.0),
+            TextAnchor::Upright => (-width / 2.0, 0.0, 1.0),
+        };
         // The baseline is half a capital's height below the middle.
-        let base = self.height - y as f32 - 0.357 * look.size as f32 / 1.24;
+        let base = -0.357 * look.em() as f32;
         let [r, g, b] = rgb_fractions(look.colour);
         self.content.set_fill_rgb(r, g, b);
+        self.content.save_state();
+        self.content
+            .transform([cos, sin, -sin, cos, x as f32, self.height - y as f32]);
         for letter in letters {
             let next_object = self.next_object();
             self.letters
@@ -149,6 +145,7 @@ impl Page {
             self.content.restore_state();
             left += advance(&letter);
         }
+        self.content.restore_state();
     }
 
     /// The next free PDF object number. Each glyph and each opacity that the page uses takes one number.
@@ -186,7 +183,7 @@ impl Page {
         for ((is_bold, letter), object) in &self.letters {
             let look = Font {
                 is_bold: *is_bold,
-                ..Font::label(super::sheet::INK)
+                ..TEXT
             };
             let (outline, bounds) = outline(look, GlyphId(*letter));
             pdf.form_xobject(*object, &outline).bbox(bounds);

@@ -1,7 +1,9 @@
 //! The latency of each request of a test over time, with its errors and the faults.
 
-use super::axis::{linear, logarithmic};
-use super::sheet::{Drawing, FAULT, Font, SERIES, TextAnchor};
+use super::chart::{Axis, Block, Chart, DataPoint, Form, Series, coordinates};
+use super::scale::Scale;
+use super::style::{SMALL_DOT, Style};
+use tidemark_metrics::sweep::over_time::NamedSpan;
 
 /// What [`render_requests`](super::render_requests) draws. Times are in seconds.
 #[derive(Default)]
@@ -12,41 +14,44 @@ pub struct Requests {
     pub faults: Vec<(f64, f64)>,
 }
 
-/// Draws a dot for each request, coloured by its outcome, with the faults shaded.
-pub(super) fn draw(sheet: &mut Drawing, requests: &Requests) {
-    let all_requests = || requests.by_outcome.iter().flatten();
-    let end = all_requests().map(|(at, _)| *at).fold(1.0, f64::max);
-    let latencies = || all_requests().map(|(_, ms)| ms.max(SHORTEST_MS));
-    let fastest = latencies().fold(f64::MAX, f64::min);
-    let slowest = latencies().fold(0.0, f64::max);
-    let x = linear(
-        0.0,
-        end,
-        sheet.ticks(),
-        "seconds since the start; partitions are shaded",
-    );
-    let y = logarithmic(fastest / 2.0, slowest * 2.0, "ms until the answer");
-    let frame = sheet.frame("Latency of each request", (64.0, 76.0), &x, &y);
-    for (from, until) in requests.faults.iter().filter(|(from, _)| *from < end) {
-        let left = frame.x(*from);
-        let right = frame.x(until.min(end));
-        sheet.bar((left, frame.top), (right, frame.bottom), FAULT, 0.18);
-    }
-    let series = requests
+/// A dot for each request, coloured by its outcome, with the faults shaded. `None` without requests.
+pub(super) fn chart(requests: &Requests) -> Option<Chart> {
+    let starts = requests.by_outcome.iter().flatten().map(|(at_s, _)| *at_s);
+    let x = Scale::linear(0.0, starts.reduce(f64::max)?.max(1.0));
+    let outcomes = requests
         .by_outcome
         .iter()
         .zip(["served", "error", "timeout"])
-        .zip(SERIES);
-    for (row, ((points, name), colour)) in series
-        .filter(|((points, _), _)| !points.is_empty())
-        .enumerate()
-    {
-        for (at, ms) in points.iter().step_by(points.len().div_ceil(MAX_POINTS)) {
-            sheet.dot(frame.at((*at, ms.max(SHORTEST_MS).log10())), colour, 2.0);
-        }
-        let at = (frame.right + 10.0, frame.top + 12.0 + 18.0 * row as f64);
-        sheet.text(at, name, TextAnchor::Start, Font::label(colour));
-    }
+        .enumerate();
+    let series = outcomes
+        .filter(|(_, (requests, _))| !requests.is_empty())
+        .map(|(index, (requests, name))| {
+            let sample = requests.iter().step_by(requests.len().div_ceil(MAX_POINTS));
+            let points = sample.map(|(at_s, ms)| DataPoint::new(*at_s, ms.max(SHORTEST_MS)));
+            Series::new(
+                Style::of(index).with_marker(SMALL_DOT),
+                Form::Points,
+                points,
+            )
+            .named(name)
+        });
+    let series = Vec::from_iter(series);
+    let partitions = requests.faults.iter().map(|&(from_s, until_s)| NamedSpan {
+        name: "partition".to_owned(),
+        from_s,
+        until_s,
+        is_fault: true,
+    });
+    let y = Axis::new(
+        "latency",
+        "ms",
+        Scale::log_of(&coordinates(&series, |point| point.y)),
+    );
+    let block = Block::new(Axis::new("time since the start", "s", x), y, series);
+    Some(Chart::new(
+        "Latency of each request",
+        vec![block.shaded(partitions.collect())],
+    ))
 }
 
 /// Shorter latencies are drawn as this one, because the axis is logarithmic.

@@ -40,7 +40,7 @@ enum Kind {
 }
 
 /// A value in the unit of the plot.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Datum {
     pub(super) value: f64,
     /// The 95% interval, if the plot shows one. An open side is infinite.
@@ -48,6 +48,31 @@ pub(super) struct Datum {
     pub(super) seeds: u64,
     /// How the value may be wrong, if it is in doubt.
     pub(super) bias: Option<Bias>,
+}
+
+impl Datum {
+    /// A share and the ends of its interval, each from 0 to 1, in percent.
+    pub(super) fn percent(share: f64, (low, high): (f64, f64)) -> Self {
+        Self {
+            interval: Some((100.0 * low, 100.0 * high)),
+            ..Self::from(100.0 * share)
+        }
+    }
+
+    /// True if the interval has no bound on one side.
+    pub(super) fn is_open(&self) -> bool {
+        self.interval
+            .is_some_and(|(low, high)| low.is_infinite() || high.is_infinite())
+    }
+}
+
+impl From<f64> for Datum {
+    fn from(value: f64) -> Self {
+        Self {
+            value,
+            ..Self::default()
+        }
+    }
 }
 
 /// A tick: its position as a fraction of the axis, and its label.
@@ -140,6 +165,23 @@ impl Scale {
         is_possible.then(|| Self::new(ends, Kind::Log { has_zero }))
     }
 
+    /// A logarithmic scale that covers these data, or a linear one from 0 if they have no logarithm.
+    pub(super) fn log_of(data: &[Datum]) -> Self {
+        Self::of_figure(data, Unit::Count, Some(AxisScale::Log))
+    }
+
+    /// A linear scale that suits these percentages. If they are all 100%, it shows the last point below that.
+    pub(super) fn of_percentages(data: &[Datum]) -> Self {
+        let lowest = |datum: &Datum| datum.interval.map_or(datum.value, |(low, _)| low);
+        Self::linear(data.iter().map(lowest).fold(99.0, f64::min), 100.0)
+    }
+
+    /// A linear scale from 0 that covers these data and their intervals, and reaches at least `least`.
+    pub(super) fn from_zero(data: &[Datum], least: f64) -> Self {
+        let highest = |datum: &Datum| datum.interval.map_or(datum.value, |(_, high)| high);
+        Self::linear(0.0, data.iter().map(highest).fold(least, f64::max))
+    }
+
     /// The scale of a tail plot, from 0% to `highest_percent`, which must be below 100%.
     pub(super) fn of_tail(highest_percent: f64) -> Self {
         Self::new((0.0, highest_percent), Kind::Tail)
@@ -195,6 +237,12 @@ impl Scale {
         }
     }
 
+    /// True if the axis has no place for this value: it lies beyond an end, or in the break after 0.
+    pub(super) fn cuts_off(&self, value: f64) -> bool {
+        let share = self.share(value);
+        !(0.0..=1.0).contains(&share) || Some(share) == self.gap()
+    }
+
     /// Chooses the densest set of round ticks whose labels are at least `wanted` pixels apart. `gap` measures the smallest distance between
     /// the labels of a set.
     ///
@@ -237,20 +285,6 @@ impl Scale {
             }
         }
         closer
-    }
-
-    /// The densest set of round values on the axis that has at most `most` of them, each with its label.
-    pub(super) fn round_values(&self, most: usize) -> Vec<(f64, String)> {
-        // The small margins keep a value that lies exactly on an end of the axis from being lost to rounding.
-        let (from, until) = self.ends;
-        let on_axis = from - 1e-9 * from.abs()..=until + 1e-9 * until.abs();
-        let mut sets = self.candidates();
-        for set in &mut sets {
-            set.retain(|value| on_axis.contains(value));
-        }
-        let set = sets.into_iter().find(|set| set.len() <= most);
-        let values = set.into_iter().flatten();
-        values.map(|value| (value, label(value))).collect()
     }
 
     /// The sets of round values that could serve as ticks, the densest first.

@@ -1,55 +1,32 @@
 //! How many versions reads returned.
 
-use super::axis::linear;
-use super::sheet::{Axis, Drawing, Font, INK, MUTED, SERIES, TextAnchor};
+use super::chart::{Axis, Block, Chart, DataPoint, Form, Series, coordinates};
+use super::scale::Scale;
+use super::style::Style;
 use tidemark_metrics::measured::{Figures, SiblingCount};
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words;
 
-/// True if there are enough reads, and some of them returned siblings.
-pub(super) fn applies(figures: &Figures) -> bool {
-    let counts = figures.siblings.iter();
-    let total: u64 = counts.clone().map(|count| count.reads).sum();
-    let mut several = counts.filter(|count| count.versions > 1);
-    total >= FEW && several.any(|count| count.reads > 0)
-}
-
-/// Draws a bar for each number of versions, with the share of reads that returned that many.
-pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
-    let total: u64 = figures.siblings.iter().map(|count| count.reads).sum();
-    let percent = |reads: u64| 100.0 * reads as f64 / total as f64;
+/// A bar for each number of versions, with the share of reads that returned that many. `None` unless there are enough reads, and some of
+/// them returned siblings.
+pub(super) fn chart(figures: &Figures) -> Option<Chart> {
     let rows = rows(&figures.siblings);
-    let y = Axis {
-        from: rows.len() as f64,
-        until: 0.0,
-        ticks: Vec::new(),
-        label: "versions that a read returned",
-    };
-    let most = rows.iter().map(|row| row.reads).max().unwrap_or(1);
-    let x = linear(0.0, percent(most), 5.0, "% of the reads that succeeded");
-    let frame = sheet.frame("Siblings", (80.0, 170.0), &x, &y);
-    for (index, row) in rows.iter().enumerate() {
-        let top = frame.y(index as f64 + 0.22);
-        let bottom = frame.y(index as f64 + 0.78);
-        let middle = f64::midpoint(top, bottom);
-        let end = frame.x(percent(row.reads));
-        let colour = if row.is_several { SERIES[1] } else { SERIES[0] };
-        sheet.bar((frame.left, top), (end, bottom), colour, 1.0);
-        sheet.text(
-            (frame.left - 10.0, middle),
-            &row.versions,
-            TextAnchor::End,
-            Font::label(INK),
-        );
-        let share = words::percent(row.reads as f64 / total as f64);
-        let text = format!("{} reads, {share}", words::count(row.reads));
-        sheet.text(
-            (end + 8.0, middle),
-            &text,
-            TextAnchor::Start,
-            Font::label(MUTED),
-        );
+    let total: u64 = rows.iter().map(|row| row.reads).sum();
+    if total < FEW || !rows.iter().any(|row| row.is_several) {
+        return None;
     }
+    let share = |row: &Row| row.reads as f64 / total as f64;
+    let points = rows.iter().enumerate();
+    let points = points.map(|(index, row)| DataPoint::new(100.0 * share(row), index as f64));
+    let series = vec![Series::new(Style::of(0), Form::Bars, points)];
+    let x = Scale::from_zero(&coordinates(&series, |point| point.x), 0.0);
+    let x = Axis::new("share of the successful reads", "%", x);
+    let names = rows.iter().map(|row| {
+        let reads = words::counted(row.reads, "reads");
+        format!("{}: {reads} ({})", row.name(), words::percent(share(row)))
+    });
+    let y = Axis::of_categories("", names.collect());
+    Some(Chart::new("Siblings", vec![Block::new(x, y, series)]))
 }
 
 /// One bar of the plot.
@@ -57,6 +34,18 @@ struct Row {
     versions: String,
     is_several: bool,
     reads: u64,
+}
+
+impl Row {
+    /// The number of versions with its noun, such as "5–9 versions".
+    fn name(&self) -> String {
+        let noun = if self.versions == "1" {
+            "version"
+        } else {
+            "versions"
+        };
+        format!("{} {noun}", self.versions)
+    }
 }
 
 /// A row for each number of versions that reads returned. If there are many, higher numbers share rows.

@@ -1,6 +1,7 @@
 //! The plots of a sweep that users can shape: curves, dot plots, trade-offs and cumulative distributions.
 //!
-//! An [`AxisMapping`] gives each axis a role, a [`PlotView`] sorts the cells accordingly, and each geometry draws a view on a [`Page`].
+//! An [`AxisMapping`] gives each axis a role, a [`PlotView`] sorts the cells accordingly, and [`charts::chart`] turns the view into a
+//! chart.
 //!
 //! After the plan's own plots, a sweep draws these default plots:
 //!
@@ -14,23 +15,19 @@
 //! Reference: Wickham 2010, A layered grammar of graphics, §3.
 
 mod cdf;
-mod curves;
+mod charts;
 mod data;
-mod dots;
-mod facets;
-mod over_time;
-mod page;
-mod style;
+mod panels;
 mod tail;
 mod throughput;
 mod timings;
-mod trade_off;
 mod view;
 mod words;
 
-use super::sheet::{Drawing, NARROW, SIZE};
-use super::{Plot, ReportSection, render_fixed, render_predicted};
-use page::Page;
+use super::chart::Chart;
+use super::layout::{Layout, lay_out};
+use super::sheet::Drawing;
+use super::{CHOICES, Plot, ReportSection, WIDTH, render_fixed, render_predicted};
 use tidemark_metrics::sweep::plot::{
     AxisMapping, Distribution, Geometry, PlotError, PlotOptions, TIME, axis_named,
 };
@@ -56,7 +53,7 @@ pub fn render_report(
     let has_prediction = first.is_some();
     let mut defaults: Vec<_> = first
         .into_iter()
-        .chain(render_fixed(figures, samples))
+        .chain(render_fixed(figures, samples, &PlotOptions::default()))
         .collect();
     let has_choices = defaults.iter().any(|plot| plot.name == CHOICES);
     let options = default_options(&figures.facts, samples);
@@ -74,7 +71,7 @@ pub fn render_report(
             is_in_fixed || is_replaced || planned.iter().any(|plan| plan.covers(view));
         !is_repeated && view.has_values() && is_legible(view)
     });
-    defaults.extend(views.map(|view| for_report(&view)));
+    defaults.extend(views.map(|view| for_report(&view, &charts::chart(&view))));
     for plot in defaults.into_iter().chain(predicted) {
         if plots.iter().all(|other| other.name != plot.name) {
             plots.push(plot);
@@ -97,11 +94,8 @@ pub fn render_chosen(
     view.require_values()?;
     tail::require_observations(&view)?;
     // A sweep of choices has a fixed plot of its own. Any other sweep, or options that this plot cannot follow, get the general layout.
-    let plot = of_choices(&view, samples).unwrap_or_else(|| {
-        let (sheet, caption) = on_paper(&view);
-        let plot = Plot::new(options.name.as_deref().unwrap_or(CELLS), sheet);
-        Plot { caption, ..plot }
-    });
+    let plot = of_choices(&view, samples)
+        .unwrap_or_else(|| Plot::of_layout(name(&view), on_paper(charts::chart(&view), options)));
     let csv = Some(data::csv(&view));
     Ok(Plot { csv, ..plot })
 }
@@ -117,13 +111,7 @@ fn of_choices(view: &PlotView<'_>, samples: &RunsByCell) -> Option<Plot> {
     if others != PlotOptions::default() {
         return None;
     }
-    let mut figures = view.figures.clone();
-    figures.facts.plan = view.title();
-    let mut plot = render_fixed(&figures, samples).filter(|plot| plot.name == CHOICES)?;
-    if view.options.grey {
-        plot.sheet.remove_colours();
-    }
-    Some(plot)
+    render_fixed(view.figures, samples, view.options).filter(|plot| plot.name == CHOICES)
 }
 
 /// The options of the plots that the report of a sweep has by default, each with its name.
@@ -220,62 +208,44 @@ fn is_legible(view: &PlotView<'_>) -> bool {
 }
 
 /// Draws a view for the HTML report, in a wide and a narrow version.
-fn for_report(view: &PlotView<'_>) -> Plot {
-    let (sheet, caption) = draw(view, Drawing::new(SIZE), view.title());
+fn for_report(view: &PlotView<'_>, chart: &Chart) -> Plot {
     Plot {
-        caption,
         chapter: match view.options.distribution {
             Some(_) => ReportSection::Distributions,
             None => ReportSection::Results,
         },
-        narrow: Some(draw(view, Drawing::new(NARROW), view.title()).0),
-        ..Plot::new(view.options.name.as_deref().unwrap_or(CELLS), sheet)
+        ..Plot::in_two_widths(name(view), chart)
     }
 }
 
 /// Draws a plot that the plan describes. Only its PDF has the width that the plan sets, because a screen would enlarge a plot that is as
 /// narrow as a column.
 fn of_plan(view: &PlotView<'_>) -> Plot {
+    let chart = charts::chart(view);
+    let plot = for_report(view, &chart);
     Plot {
         chapter: ReportSection::Results,
-        paper: Some(on_paper(view).0),
+        paper: Some(on_paper(chart, view.options).sheet),
         csv: Some(data::csv(view)),
-        ..for_report(view)
+        ..plot
     }
 }
 
-/// Draws a view for print, and returns the drawing and its caption. If the options set a width, the plot is for a paper and has no default
-/// title, since the caption takes its place.
-fn on_paper(view: &PlotView<'_>) -> (Drawing, String) {
-    let options = view.options;
-    match options.width {
-        Some(width) => {
-            let title = options.title.clone().unwrap_or_default();
-            draw(view, Drawing::printed(width.mm), title)
-        }
-        None => draw(view, Drawing::new(SIZE), view.title()),
-    }
+/// Lays a chart out for print. If the options set a width, the plot is for a paper and has no default title, since the caption takes its
+/// place.
+fn on_paper(mut chart: Chart, options: &PlotOptions) -> Layout {
+    let Some(width) = options.width else {
+        return lay_out(&chart, Drawing::new(WIDTH));
+    };
+    chart.title = options.title.clone().unwrap_or_default();
+    lay_out(&chart, Drawing::printed(width.mm))
 }
 
-/// Draws a view on `sheet` in the view's geometry. Returns the finished drawing and its caption.
-fn draw(view: &PlotView<'_>, sheet: Drawing, title: String) -> (Drawing, String) {
-    let mut page = Page::new(sheet, view, &title);
-    match &view.mapping.geometry {
-        Geometry::Curves(axis, numbers) => curves::over_numbers(&mut page, *axis, numbers),
-        Geometry::Points(axis) => curves::over_categories(&mut page, *axis),
-        Geometry::Time => over_time::draw(&mut page),
-        Geometry::Dots(_) => dots::draw(&mut page),
-        Geometry::TradeOff { along, .. } => trade_off::draw(&mut page, *along),
-        Geometry::Cdf(distribution) => cdf::draw(&mut page, *distribution),
-    }
-    let remarks = words::remarks(&page);
-    let caption = format!("{} {remarks}", words::subject(view));
-    let note = view.options.note.as_ref().unwrap_or(&remarks);
-    (page.finish(note), caption.trim_end().to_owned())
+fn name<'a>(view: &PlotView<'a>) -> &'a str {
+    view.options.name.as_deref().unwrap_or(CELLS)
 }
 
 const CELLS: &str = "cells";
-const CHOICES: &str = "choices";
 const OVERVIEW: &str = "overview";
 const MAX_DOTS: usize = 64;
 const MAX_PANELS: usize = 32;

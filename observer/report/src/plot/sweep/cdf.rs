@@ -1,19 +1,16 @@
 //! The cumulative distribution of a time in each cell, with the observations of all seeds together. A tail plot is the same
 //! curve on a logarithmic scale of shares.
 
-use super::curves::ASPECT;
-use super::facets::{Facets, Panel, PlotAxis};
-use super::page::Page;
+use super::panels::panels;
 use super::tail::{Step, shown_steps};
 use super::view::PlotView;
 use super::words;
+use crate::plot::chart::{Axis, Block, DataPoint, Form, Series};
 use crate::plot::scale::{Scale, is_log};
-use crate::plot::sheet::Point;
 use tidemark_metrics::sweep::plot::Distribution;
 
-/// Draws the cumulative distribution of each cell as a staircase with a few markers.
-pub(super) fn draw(page: &mut Page<'_>, distribution: Distribution) {
-    let view = page.view;
+/// The cumulative distribution of each cell, as stairs with a few markers.
+pub(super) fn block(view: &PlotView<'_>, distribution: Distribution) -> Block {
     let (time, observations) = words::of_distribution(distribution);
     let scale = if view.options.is_tail() {
         tail_scale(view)
@@ -25,66 +22,59 @@ pub(super) fn draw(page: &mut Page<'_>, distribution: Distribution) {
         _ if distribution.is_of_times() => "ms",
         _ => "",
     };
-    let label = view.options.x_label.clone();
-    let x = PlotAxis {
-        label: label.unwrap_or_else(|| words::label(&time, unit, &scale)),
-        scale,
-    };
-    let y = [share_axis(view, observations)];
-    Facets::new(page, &x, &y, ASPECT).draw(page, |page, panel| {
-        let cells = || view.cells.iter().filter(|cell| cell.panel == panel.number);
-        for placed in cells() {
-            let mut line = staircase(panel, &shown_steps(view, placed));
-
-            // Times that are too short for the axis all land on its left edge. The curve enters the panel at the last of them.
-            let (left, _) = panel.corner;
-            let on_edge = line.partition_point(|(x, _)| *x <= left);
-            line.drain(..on_edge.saturating_sub(1));
-            page.style(placed.series).line(&mut page.sheet, &line);
-        }
-        for placed in cells() {
-            let steps = shown_steps(view, placed);
-            let highest = steps.last().map_or(0.0, |step| step.share);
-
-            // Each series has its markers at other heights, so that equal curves do not hide each other.
-            let offset = (placed.series as f64 + 0.5) / view.series.len() as f64;
-            let markers = (panel.size.1 / 14.0 / view.series.len() as f64).clamp(1.0, 4.0) as u32;
-            for number in 0..markers {
-                let height = (f64::from(number) + offset) / f64::from(markers);
-                let share = if view.options.is_tail() {
-                    1.0 - (1.0 - highest).powf(height)
-                } else {
-                    height
-                };
-                if let Some(ms) = quantile(&steps, share)
-                    && panel.x.share(ms) >= 0.0
-                {
-                    let at = panel.point(ms, 100.0 * share);
-                    page.style(placed.series).marker(&mut page.sheet, at);
-                }
-            }
-        }
+    let mut panels = panels(view, Form::Stairs, |cells| {
+        let steps = Vec::from_iter(cells.iter().flat_map(|cell| shown_steps(view, cell)));
+        let foot = steps.first().map(|step| DataPoint::new(step.time_ms, 0.0));
+        let steps = steps
+            .iter()
+            .map(|step| DataPoint::new(step.time_ms, 100.0 * step.share));
+        foot.into_iter().chain(steps).map(Some).collect()
     });
+    for panel in &mut panels {
+        let stairs = panel.series.iter().enumerate();
+        let markers =
+            Vec::from_iter(stairs.map(|(index, stairs)| markers(view, &scale, stairs, index)));
+        panel.series.extend(markers);
+    }
+    Block {
+        x: Axis::new(&time, unit, scale).relabelled(view.options.x_label.as_ref()),
+        y: share_axis(view, observations).relabelled(view.options.y_label.first()),
+        panels,
+    }
+}
+
+/// A few points on the stairs of the series with this index. Each series has them at other heights, so that equal curves do not hide each
+/// other.
+fn markers(view: &PlotView<'_>, x: &Scale, stairs: &Series, index: usize) -> Series {
+    let steps = || stairs.points.iter().flatten();
+    let highest = steps().next_back().map_or(0.0, |step| step.y.value / 100.0);
+    let count = (MARKERS_PER_PANEL / view.series.len()).clamp(1, 4);
+    let offset = (index as f64 + 0.5) / view.series.len() as f64;
+    let points = (0..count).map(|number| {
+        let height = (number as f64 + offset) / count as f64;
+        let share = if view.options.is_tail() {
+            1.0 - (1.0 - highest).powf(height)
+        } else {
+            height
+        };
+        let step = steps().find(|step| step.y.value >= 100.0 * share)?;
+        (x.share(step.x.value) >= 0.0).then(|| DataPoint::new(step.x, 100.0 * share))
+    });
+    Series::new(stairs.style, Form::Points, points)
 }
 
 /// Builds the axis of the cumulative share of the `observations`. In a tail plot, it ends where the highest curve does.
-fn share_axis(view: &PlotView<'_>, observations: &str) -> PlotAxis {
-    let label = view.options.y_label.first().cloned();
+fn share_axis(view: &PlotView<'_>, observations: &str) -> Axis {
     if !view.options.is_tail() {
-        return PlotAxis {
-            scale: Scale::linear(0.0, 100.0),
-            label: label.unwrap_or_else(|| format!("cumulative share of {observations}\u{a0}(%)")),
-        };
+        let title = format!("cumulative share of {observations}");
+        return Axis::new(&title, "%", Scale::linear(0.0, 100.0));
     }
     let ends = view
         .cells
         .iter()
         .filter_map(|placed| shown_steps(view, placed).pop());
     let highest = ends.map(|step| step.share).fold(0.5, f64::max);
-    PlotAxis {
-        scale: Scale::of_tail(100.0 * highest),
-        label: label.unwrap_or_else(|| "cumulative share".to_owned()),
-    }
+    Axis::new("cumulative share", "", Scale::of_tail(100.0 * highest))
 }
 
 /// Chooses the time axis: logarithmic by default if some cell's median is far below the longest time.
@@ -163,31 +153,7 @@ fn quantile(steps: &[Step], share: f64) -> Option<f64> {
     steps.get(passed).map(|step| step.time_ms)
 }
 
-/// The points of a cumulative curve. Steps that are too small to see are joined by straight lines.
-fn staircase(panel: &Panel<'_>, steps: &[Step]) -> Vec<Point> {
-    let (Some(start), Some(end)) = (steps.first(), steps.last()) else {
-        return Vec::new();
-    };
-    let mut last = panel.point(start.time_ms, 0.0);
-    let mut line = vec![last];
-    let mut level = last.1;
-    for step in steps {
-        let (x, y) = panel.point(step.time_ms, 100.0 * step.share);
-        let is_step = level - y >= FINEST;
-        if is_step {
-            line.push((x, level));
-        }
-        if is_step || step.count == end.count || (x - last.0).hypot(y - last.1) >= 2.0 * FINEST {
-            last = (x, y);
-            line.push(last);
-        }
-        level = y;
-    }
-    line.dedup();
-    line
-}
-
 /// The share of the shortest times that a logarithmic axis leaves out.
 const SHORTEST: f64 = 0.01;
-/// The smallest rise of a cumulative curve that is drawn as a stair, in logical pixels. Smaller rises are joined by straight lines.
-const FINEST: f64 = 1.5;
+/// About how many markers the curves of one panel have together.
+const MARKERS_PER_PANEL: usize = 12;

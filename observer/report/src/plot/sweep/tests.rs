@@ -1,7 +1,9 @@
 //! Tests of whole plots, on made-up sweeps.
 
 use super::*;
-use crate::plot::sheet::{Shape, TextAnchor};
+use crate::plot::layout::tests::{assert_legible, texts};
+use crate::plot::sheet::Shape;
+use crate::plot::style::Style;
 use crate::testing::render_sweep;
 use tidemark_metrics::sweep::plot::{MAX_SERIES, PaperWidth};
 use tidemark_metrics::sweep::{Axis, Cell, RunSummary};
@@ -57,37 +59,8 @@ fn plot((figures, samples): &(SweepFigures, RunsByCell), json: &str) -> Plot {
     render_chosen(figures, samples, &options(json)).unwrap()
 }
 
-/// Each text of a drawing, with its font size and its left, top, right and bottom edge.
-fn texts(sheet: &Drawing) -> Vec<(&str, f64, [f64; 4])> {
-    let each = sheet.marks().iter().filter_map(|mark| match mark {
-        Shape::Text {
-            at: (x, y),
-            text,
-            anchor,
-            look,
-        } => {
-            let width = sheet.room(text, *look);
-            let half = 0.4 * look.size;
-            let left = match anchor {
-                TextAnchor::Start => *x,
-                TextAnchor::Middle => x - width / 2.0,
-                TextAnchor::End => x - width,
-            };
-            Some((&**text, look.size, [left, y - half, left + width, y + half]))
-        }
-        Shape::Upright { at, text, look } => {
-            let long = sheet.room(text, *look) / 2.0;
-            let half = 0.4 * look.size;
-            let edges = [at.0 - half, at.1 - long, at.0 + half, at.1 + long];
-            Some((&**text, look.size, edges))
-        }
-        _ => None,
-    });
-    each.collect()
-}
-
 fn has_text(plot: &Plot, text: &str) -> bool {
-    texts(&plot.sheet).iter().any(|(drawn, ..)| *drawn == text)
+    texts(&plot.sheet).iter().any(|drawn| drawn.text == text)
 }
 
 const LOSS: (&str, &str) = ("fault[0].loss", "loss = 0.01|loss = 0.1|loss = 0.4");
@@ -148,26 +121,12 @@ fn every_kind_of_plot_is_legible_at_every_width() {
                 let sheet = plot(&sweep, &format!("{kind}, 'width': '{width}'")).sheet;
                 let case = format!("{axes:?} {kind} {width}");
                 let wide = f64::from(sheet.size.0);
-                let tall = f64::from(sheet.size.1);
                 let mm = wide * sheet.scale * 25.4 / 72.0;
                 assert!(
                     (mm - width.parse::<PaperWidth>().unwrap().mm).abs() < 1e-6,
                     "{case}"
                 );
-                let texts = texts(&sheet);
-                for (index, (text, size, [left, top, right, bottom])) in texts.iter().enumerate() {
-                    assert!(size / 1.24 * sheet.scale >= 7.0, "{text} is small: {case}");
-                    let is_inside =
-                        *left >= 0.0 && *top >= 0.0 && *right <= wide && *bottom <= tall;
-                    assert!(is_inside, "{text} is cut off: {case}");
-                    for (other, _, edges) in &texts[..index] {
-                        let is_apart = *left >= edges[2]
-                            || *right <= edges[0]
-                            || *top >= edges[3]
-                            || *bottom <= edges[1];
-                        assert!(is_apart, "{text} covers {other}: {case}");
-                    }
-                }
+                assert_legible(&sheet, &case);
             }
         }
     }
@@ -176,9 +135,9 @@ fn every_kind_of_plot_is_legible_at_every_width() {
 #[test]
 fn series_differ_without_colour() {
     let marker = |series| {
-        let mut sheet = Drawing::new(SIZE);
-        style::Style::of(series, true).marker(&mut sheet, (9.0, 9.0));
-        let shapes = sheet.marks().iter().map(|mark| match mark {
+        let mut sheet = Drawing::new(WIDTH);
+        Style::chosen(series, true).marker(&mut sheet, (9.0, 9.0));
+        let shapes = sheet.marks.iter().map(|mark| match mark {
             Shape::Area { points, .. } => points.clone(),
             _ => Vec::new(),
         });
@@ -187,11 +146,15 @@ fn series_differ_without_colour() {
     let markers: std::collections::BTreeSet<_> = (0..MAX_SERIES).map(marker).collect();
     assert_eq!(markers.len(), MAX_SERIES);
     let grey = plot(&sweep(&[LOSS, W]), "'grey': true");
-    let mut colourless = grey.sheet.clone();
-    colourless.remove_colours();
-    assert!(grey.sheet == colourless, "it has colours");
+    let svg = grey.svg();
+    for colour in svg.split("=\"#").skip(1) {
+        assert!(
+            colour[..2] == colour[2..4] && colour[..2] == colour[4..6],
+            "{colour}"
+        );
+    }
     // The legend and two panels each have one dashed line.
-    assert_eq!(grey.svg().matches("<polyline stroke-dasharray").count(), 3);
+    assert_eq!(svg.matches("<polyline stroke-dasharray").count(), 3);
     assert!(grey.png().starts_with(b"\x89PNG") && grey.pdf().starts_with(b"%PDF"));
 }
 
@@ -237,8 +200,8 @@ fn a_trade_off_labels_each_point_with_its_case() {
     for text in ["50 ms", "1 s", "5 s"] {
         assert!(has_text(&plot, text), "{text} is missing");
     }
-    let caption = "Stale reads against bytes per operation, by period. Labels: period. Bars: 95%";
-    assert!(plot.caption().starts_with(caption), "{}", plot.caption());
+    let caption = "Stale reads against bytes per operation, by period. Bars: 95% intervals over 3 seeds. Labels: period.";
+    assert_eq!(plot.caption(), caption);
 }
 
 #[test]
@@ -359,7 +322,7 @@ fn closed_loop_clients_give_latency_against_throughput() {
         }
         _ => false,
     };
-    assert_eq!(plot.sheet.marks().iter().filter(bends_back).count(), 4);
+    assert_eq!(plot.sheet.marks.iter().filter(bends_back).count(), 4);
 
     let planned = [options(
         "'name': 'mine', 'x': 'served_load', 'y': 'latency_get_ok_p99_ms'",
@@ -380,4 +343,30 @@ fn cases_whose_names_agree_up_to_a_comma_are_one_series_of_a_trade_off() {
         Vec::from_iter(view.cells.iter().map(|cell| cell.series)),
         [0, 1, 0]
     );
+}
+
+/// If this fails, the plot of choices cuts a text off, puts one on another, or cuts an interval off without an arrow.
+#[test]
+fn choices_are_legible_and_their_cut_intervals_have_arrows() {
+    let many = Vec::from_iter((0..20).map(|number| format!("level {number}"))).join("|");
+    for axes in [
+        &[("choice", LONG.1), LONG][..],
+        &[("choice", &many), W],
+        &[("choice", "one|all")],
+    ] {
+        let (mut figures, samples) = sweep(axes);
+        figures.facts.report = ["stale", "latency_get_ok_p99_ms"].map(str::to_owned).into();
+        let stale = figures.figures[1]
+            .iter_mut()
+            .find(|estimate| estimate.metric == "stale");
+        stale.unwrap().high = Some(1e3);
+        let plot = render_report(&figures, &samples, &[]).remove(0);
+        assert_eq!(plot.name, "choices");
+        assert_legible(&plot.sheet, &format!("{axes:?}"));
+        assert!(
+            plot.caption().contains("Arrows at the edge"),
+            "{}",
+            plot.caption()
+        );
+    }
 }

@@ -78,7 +78,7 @@ impl CellPosition {
 
 impl Datum {
     /// Converts an estimate to the unit of the plot. `None` if it has no finite value.
-    pub(super) fn of(
+    pub(in crate::plot) fn of(
         estimate: &Estimate,
         figure: &FigureDefinition<'_>,
         options: &PlotOptions,
@@ -94,12 +94,6 @@ impl Datum {
             seeds: estimate.seeds,
             bias: None,
         })
-    }
-
-    /// True if the interval has no bound on one side.
-    pub(super) fn is_open(&self) -> bool {
-        self.interval
-            .is_some_and(|(low, high)| low.is_infinite() || high.is_infinite())
     }
 }
 

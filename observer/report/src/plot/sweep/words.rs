@@ -1,44 +1,21 @@
-//! The labels of a plot's axes, its caption, and the note below it.
+//! The words of a sweep's plot: its caption, and the note below it.
 
-use super::page::Page;
 use super::tail;
 use super::view::{CellPosition, PlotView, is_maximum};
 use crate::doubts::legend;
-use crate::plot::scale::Scale;
-use tidemark_metrics::definition::{FigureDefinition, Unit};
+use crate::plot::scale::Datum;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::sweep::plot::{
     Distribution, Geometry, NumericAxis, THROUGHPUT, axis_title, case_title,
 };
 use tidemark_stats::words::{count, counted};
 
-/// The label of an axis: "period (ms, log scale)".
-pub(super) fn label(title: &str, unit: &str, scale: &Scale) -> String {
-    match (unit, scale.is_log()) {
-        ("", false) => title.to_owned(),
-        ("", true) => format!("{title} (log\u{a0}scale)"),
-        (_, false) => format!("{title}\u{a0}({unit})"),
-        (_, true) => format!("{title} ({unit},\u{a0}log\u{a0}scale)"),
+/// The name of the axis that the series stand for. Titles such as "W = 1" name their axis themselves, and need none.
+pub(super) fn legend_heading(view: &PlotView<'_>) -> String {
+    match view.mapping.series[..] {
+        [axis] if !view.series[0].contains('=') => axis_title(view.axes(), axis) + ":",
+        _ => String::new(),
     }
-}
-
-/// The label of a figure's axis, with its unit unless the name already says it.
-pub(super) fn figure_label(
-    view: &PlotView<'_>,
-    figure: &FigureDefinition<'_>,
-    scale: &Scale,
-) -> String {
-    let title = figure_title(view, figure);
-    let unit = match figure.unit {
-        Unit::Share => "%",
-        Unit::Points => "percentage points",
-        Unit::Milliseconds => "ms",
-        Unit::Seconds => "s",
-        Unit::PerSecond if is_called_throughput(view, figure) => "operations/s",
-        Unit::PerSecond if !title.contains("second") => "per second",
-        Unit::PerMinute if !title.contains("minute") => "per minute",
-        Unit::PerSecond | Unit::PerMinute | Unit::Count => "",
-    };
-    label(&title, unit, scale)
 }
 
 /// The name of a figure in a plot.
@@ -52,7 +29,7 @@ fn figure_title(view: &PlotView<'_>, figure: &FigureDefinition<'_>) -> String {
 
 /// True if the plot labels `figure` "throughput", as papers do. That is so for the served load, unless the plot also shows the offered
 /// load.
-fn is_called_throughput(view: &PlotView<'_>, figure: &FigureDefinition<'_>) -> bool {
+pub(super) fn is_called_throughput(view: &PlotView<'_>, figure: &FigureDefinition<'_>) -> bool {
     let mut shown = view.x.iter().chain(&view.y);
     figure.name == THROUGHPUT && shown.all(|other| other.name != "offered_load")
 }
@@ -124,38 +101,29 @@ pub(super) fn subject(view: &PlotView<'_>) -> String {
     }
 }
 
-/// The note below a finished plot: which cases it shows, what its marks mean, and what it lacks.
-pub(super) fn remarks(page: &Page<'_>) -> String {
-    let view = page.view;
+/// The sentences of the note below a plot: what its values rest on, which cases it shows, and what it lacks.
+pub(super) fn remarks(view: &PlotView<'_>) -> Vec<String> {
     let labels = match view.mapping.geometry {
         Geometry::TradeOff { along, .. } => along,
         _ => None,
     };
     let sentences = [
-        only(view),
-        labels.map(|axis| format!("Labels: {}.", title(view, axis))),
-        (page.unlabelled > 0).then(|| {
-            let points = counted(page.unlabelled as u64, "points");
-            format!("There is no room for the label of {points}.")
-        }),
         match view.options.distribution {
             Some(distribution) => observations(view, distribution),
-            None => intervals(page),
+            None => without_intervals(view),
         },
+        only(view),
+        labels.map(|axis| format!("Labels: {}.", title(view, axis))),
         view.cells
             .iter()
             .any(tail::has_endless_times)
             .then(|| "A curve that ends early has writes that never became visible.".to_owned()),
         maxima(view),
         bins(view),
-        page.has_arrows
-            .then(|| "Arrows at the edge: the interval ends beyond the axis.".to_owned()),
-        open_ends(page),
         doubts(view),
         missing(view),
     ];
-    let sentences: Vec<_> = sentences.into_iter().flatten().collect();
-    sentences.join(" ")
+    sentences.into_iter().flatten().collect()
 }
 
 /// Explains the signs of doubts. A plot over time has no signs, because a doubt is about a whole run, so its note names the figures.
@@ -221,45 +189,40 @@ fn only(view: &PlotView<'_>) -> Option<String> {
     (!cases.is_empty()).then(|| format!("Only the cells with {cases}."))
 }
 
-/// Says what the bands and bars mean, and how many seeds they come from.
-fn intervals(page: &Page<'_>) -> Option<String> {
-    let view = page.view;
-    let data = view
-        .x
+/// Says how many seeds the intervals come from. `None` if the plot has no interval.
+pub(super) fn interval_basis(view: &PlotView<'_>) -> Option<String> {
+    let data = estimates(view);
+    let seeds = data
         .iter()
-        .chain(&view.y)
-        .filter(|figure| !is_maximum(figure))
-        .flat_map(|figure| view.data(figure));
-    let (with, without): (Vec<_>, Vec<_>) = data.partition(|datum| datum.interval.is_some());
-    let marks = match (page.has_bands, page.has_bars) {
-        (true, true) => "Bands and bars",
-        (true, false) => "Bands",
-        (false, true) => "Bars",
-        (false, false) if page.has_open_ends || !view.options.shows_intervals() => {
-            let seeds = range(
-                with.iter().chain(&without).map(|datum| datum.seeds),
-                "seeds",
-            )?;
-            return Some(format!("Each value rests on {seeds}."));
-        }
-        (false, false) => {
-            let seeds = range(without.iter().map(|datum| datum.seeds), "seeds")?;
-            return Some(format!("Each value rests on {seeds}, and has no interval."));
-        }
-    };
-    let over = if with.iter().all(|datum| datum.seeds <= 1) {
-        "within one run".to_owned()
+        .filter_map(|datum| datum.interval.map(|_| datum.seeds));
+    if seeds.clone().max()? <= 1 {
+        return Some("within one run".to_owned());
+    }
+    Some(format!("over {}", range(seeds, "seeds")?))
+}
+
+/// Counts the values that lack an interval. If the plot has neither bands nor bars, says how many seeds its values come from.
+fn without_intervals(view: &PlotView<'_>) -> Option<String> {
+    let data = estimates(view);
+    let seeds = range(data.iter().map(|datum| datum.seeds), "seeds")?;
+    let lacking = data.iter().filter(|datum| datum.interval.is_none()).count();
+    // Over time, an open interval gets a short arrow and no bar.
+    let is_drawn =
+        |datum: &Datum| datum.interval.is_some() && !(view.is_over_time() && datum.is_open());
+    if data.iter().any(is_drawn) {
+        (lacking > 0).then(|| format!("No interval for {}.", counted(lacking as u64, "values")))
+    } else if lacking == data.len() && view.options.shows_intervals() {
+        Some(format!("Each value rests on {seeds}, and has no interval."))
     } else {
-        format!(
-            "over {}",
-            range(with.iter().map(|datum| datum.seeds), "seeds")?
-        )
-    };
-    let lacking = match without.len() as u64 {
-        0 => String::new(),
-        values => format!(" No interval for {}.", counted(values, "values")),
-    };
-    Some(format!("{marks}: 95% intervals {over}.{lacking}"))
+        Some(format!("Each value rests on {seeds}."))
+    }
+}
+
+/// All values of the plot that are not maxima.
+fn estimates(view: &PlotView<'_>) -> Vec<Datum> {
+    let figures = view.x.iter().chain(&view.y);
+    let figures = figures.filter(|figure| !is_maximum(figure));
+    figures.flat_map(|figure| view.data(figure)).collect()
 }
 
 /// Says how many seeds the maxima come from. `None` if the plot shows no maximum.
@@ -272,17 +235,6 @@ fn maxima(view: &PlotView<'_>) -> Option<String> {
     Some(format!(
         "Each maximum is taken over {seeds}, and has no interval."
     ))
-}
-
-/// A sentence that explains the arrows which mark confidence intervals with an unbounded side. `None` if the plot has no such interval.
-fn open_ends(page: &Page<'_>) -> Option<String> {
-    let marks = if page.view.is_over_time() {
-        "Short arrows in place of a band"
-    } else {
-        "Short arrows"
-    };
-    page.has_open_ends
-        .then(|| format!("{marks}: too few observations to bound the interval."))
 }
 
 /// Builds the caption's sentence on how many observations and seeds each cumulative curve is drawn from. For a plot of a distribution's
