@@ -13,7 +13,7 @@ fn losses_that_later_writes_hide_are_shown_everywhere() {
     assert_eq!([&row["value"], &row["doubt"]], ["0.0", "too-low"]);
     let proved = (number(&row, "at_least") * number(&row, "count")).round();
     assert!(
-        proved > 0.0 && said.contains(&format!("lost writes ≥ {proved} of")),
+        proved > 0.0 && said.contains(&format!("{proved} or more of")),
         "{said}"
     );
 

@@ -136,7 +136,7 @@ fn a_write_that_was_overwritten_after_its_loss_still_counts() {
     assert_eq!(bench.figure("whole", "lost_writes"), 0.0);
     let words = Vec::from_iter(said.split_whitespace()).join(" ");
     assert!(words.contains("reads show that writes such as"), "{said}");
-    assert!(words.contains("lost writes ≥ "), "{said}");
+    assert!(words.contains(" or more of "), "{said}");
 
     // Without reads, nothing proves the loss. The remedy lets the figure itself see it.
     let doubtful = format!("{hasty} --set workload.reads=0.0");

@@ -81,7 +81,10 @@ impl Run {
     fn of(plan: &Plan) -> Self {
         let folder = TempDir::new().unwrap();
         std::fs::write(folder.path().join("plan.toml"), shortened(plan).to_string()).unwrap();
-        let (code, text) = printed(folder.path(), &["run", "plan.toml", "--backend", "sim"]);
+        let (code, text) = printed(
+            folder.path(),
+            &["run", "plan.toml", "--backend", "sim", "--verbose"],
+        );
         assert!(
             text.contains("\n  store "),
             "{code:?} for {}: {text}",

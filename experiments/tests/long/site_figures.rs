@@ -41,7 +41,7 @@ fn figures(folder: &Path) -> Figures {
 #[test]
 fn a_site_that_is_cut_off_serves_its_clients_with_stale_values() {
     let folder = tempfile::tempdir().unwrap();
-    let (is_ok, said) = tidemark(folder.path(), "", &["run", "regions.toml"]);
+    let (is_ok, said) = tidemark(folder.path(), "", &["run", "regions.toml", "--verbose"]);
     assert!(
         is_ok && said.contains("clients in") && said.contains("visible in another site"),
         "{said}"

@@ -138,9 +138,9 @@ fn phases_show_their_throughput_if_members_change_or_the_loop_is_closed() {
         let bench = Workbench::with_plan(&format!("duration = '3s'\n{plan}"));
         let said = spaced(&bench.says("run plan.toml", 0));
         let served = number(bench.figure("quiet", "served_load"));
-        assert!(said.contains("to ops/s availability"), "{said}");
+        assert!(said.contains("served load"), "{said}");
         assert!(
-            said.contains(&format!("quiet 1 s 1.5 s {served} ")),
+            said.contains(&format!("before the faults {served}/s ")),
             "{said}"
         );
     }
@@ -163,7 +163,7 @@ fn a_rate_is_printed_with_its_unit() {
     );
     let said = spaced(&bench.says("run plan.toml", 9));
     assert!(
-        said.contains("≤ 0/min") && said.contains("is 20/min"),
+        said.contains("≤ 0/min") && said.contains("missed (20/min)"),
         "{said}"
     );
     let page = std::fs::read_to_string(bench.0.path().join("results/latest/report.html"));

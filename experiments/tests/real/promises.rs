@@ -9,7 +9,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
     let out = tempfile::tempdir().expect("there is room for a folder");
     let plan = out.path().join("one.toml");
     fs::write(&plan, ONE_WRITE).expect("the folder takes files");
-    let (code, text) = tidemark(out.path(), &["run", "one.toml", "--out", "."]);
+    let (code, text) = tidemark(out.path(), &["run", "one.toml", "--out", ".", "--verbose"]);
     assert!(
         code == Some(0) && text.contains("✓ acknowledged writes survive"),
         "{text}"

@@ -99,6 +99,8 @@ impl<'a> RunOverview<'a> {
         names.extend(goals.map(|checked| checked.oracle.metric.as_str()));
         if names.is_empty() || asked.verbosity == Verbosity::Whole {
             let is_measured = |name: &&str| measured(name, runs).is_some();
+            // Members join and leave for the sake of capacity.
+            names.extend((!self.figures.member_changes.is_empty()).then_some("served_load"));
             names.extend(MAIN_FIGURES.into_iter().filter(is_measured));
             names.extend(LATENCIES.into_iter().find(is_measured));
         }
