@@ -45,7 +45,7 @@ fn run(protocol: &str, options: &str) -> String {
     let plan = format!("{PLAN}replication.options = {{ {options} }}\n{faults}");
     fs::write(folder.path().join("idea.py"), protocol).unwrap();
     fs::write(folder.path().join("plan.toml"), plan).unwrap();
-    let (_, text) = tidemark(folder.path(), &["run", "plan.toml"]);
+    let (_, text) = tidemark(folder.path(), &["run", "plan.toml", "--verbose"]);
     text
 }
 

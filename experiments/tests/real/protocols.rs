@@ -117,7 +117,7 @@ fn a_search_fails_until_its_counterexample_is_mended() {
 fn a_run_checks_the_declared_promises_by_default() {
     let folder = Folder::with_starter();
     let run = "run short.toml --backend sim --no-history";
-    let text = folder.ends_with(0, run);
+    let text = folder.ends_with(0, &format!("{run} --verbose"));
     assert!(
         text.contains("✓ reads are never stale") && !text.contains("same seed"),
         "{text}"

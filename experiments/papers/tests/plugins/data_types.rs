@@ -24,7 +24,7 @@ const LAWS: [&str; 4] = [
     "merging an earlier state undoes no command",
 ];
 /// The plan of the starter, with less load and a shorter partition.
-const SHORT: &str = "run plan.toml --set duration=4s --set settle=2s --set fault[0].at=1500ms --set fault[0].for=2s --set workload.keys=3";
+const SHORT: &str = "run plan.toml --verbose --set duration=4s --set settle=2s --set fault[0].at=1500ms --set fault[0].for=2s --set workload.keys=3";
 
 fn program(path: &'static str) -> Program {
     Program::new(path).with_plan("../starters/crdt.toml")
