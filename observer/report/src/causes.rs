@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use tidemark_core::id::OperationId;
 use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::cause::{AnomalyCause, Cause, FailureCause, FailureReason};
 use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
@@ -14,6 +15,8 @@ use tidemark_stats::words::{count, counted, sentence};
 pub(crate) struct CauseCounts {
     harm: Harm,
     causes: Vec<CauseCount>,
+    /// The site and the phase that the counts are limited to, as words that follow a noun. Empty for the whole run.
+    scope: String,
 }
 
 /// What the observer finds causes for.
@@ -44,17 +47,24 @@ impl Harm {
         }
     }
 
-    /// Counts the causes in all of these runs.
-    pub(crate) fn causes(self, runs: &BTreeMap<u64, RunSummary>) -> CauseCounts {
-        self.causes_within(FigureName::parse(""), runs)
+    /// The figure whose site and phase say where to count this harm: the first of the `shown` ones that it explains, or else the first.
+    pub(crate) fn scope_among<'a>(
+        self,
+        shown: &[FigureDefinition<'a>],
+    ) -> Option<FigureDefinition<'a>> {
+        let explained = shown
+            .iter()
+            .find(|figure| Self::behind(figure) == Some(self));
+        explained.or(shown.first()).copied()
     }
 
-    /// Counts the causes in the site and the phase that `scope` is limited to.
-    pub(crate) fn causes_within(
+    /// Counts the causes in all of these runs, within the site and the phase of `figure` if there is one.
+    pub(crate) fn causes(
         self,
-        scope: FigureName<'_>,
+        figure: Option<FigureDefinition<'_>>,
         runs: &BTreeMap<u64, RunSummary>,
     ) -> CauseCounts {
+        let scope = FigureName::parse(figure.map_or("", |figure| figure.name));
         let of_run = |run: &RunSummary| {
             let events = |figure: &str| events_in(run, &FigureName { figure, ..scope }.to_string());
             match self {
@@ -80,7 +90,12 @@ impl Harm {
                 Self::LostWrites => lost_writes(events),
             }
         };
-        CauseCounts::new(self, runs.values().flat_map(of_run))
+        CauseCounts {
+            scope: figure
+                .map(|figure| figure.scope_in_words())
+                .unwrap_or_default(),
+            ..CauseCounts::new(self, runs.values().flat_map(of_run))
+        }
     }
 }
 
@@ -95,7 +110,11 @@ impl CauseCounts {
             }
         }
         causes.sort_by_key(|cause| Reverse(cause.count));
-        Self { harm, causes }
+        Self {
+            harm,
+            causes,
+            scope: String::new(),
+        }
     }
 
     /// The main causes in a few words each.
@@ -117,14 +136,15 @@ impl CauseCounts {
             total if total == first.count => format!("all {}", counted(total, nouns)),
             total => format!("{} of {}", count(first.count), counted(total, nouns)),
         };
-        let cases = match self.harm {
-            Harm::StaleReads => of_all("stale reads") + " happened",
-            Harm::Failures => counted(first.count, "operations") + " failed",
-            Harm::LostWrites => of_all("lost writes") + " vanished",
+        let (cases, verb) = match self.harm {
+            Harm::StaleReads => (of_all("stale reads"), "happened"),
+            Harm::Failures => (counted(first.count, "operations"), "failed"),
+            Harm::LostWrites => (of_all("lost writes"), "vanished"),
         };
         let second = main.map(|second| format!(", and {} {}", count(second.count), second.clause));
         Some(format!(
-            "{cases} {}{}",
+            "{cases}{} {verb} {}{}",
+            self.scope,
             first.clause,
             String::from_iter(second)
         ))
@@ -182,6 +202,33 @@ pub(crate) fn of_anomalies(rows: &[AnomalyCauseRow]) -> Vec<String> {
         count: row.reads,
     });
     CauseCounts::new(Harm::StaleReads, counts).lines()
+}
+
+/// The seed of one of these `runs` that had a stale read with the main cause of the `shown` figures, and that read. If the runs did not look
+/// for causes, it is the first with a stale read, and the read is not known.
+#[must_use]
+pub fn typical_stale_read(
+    shown: &[FigureDefinition<'_>],
+    runs: &BTreeMap<u64, RunSummary>,
+) -> Option<(u64, Option<OperationId>)> {
+    let scope = Harm::StaleReads.scope_among(shown);
+    let scope = FigureName::parse(scope.map_or("", |figure| figure.name));
+    let reads_in = |run: &RunSummary, figure: &str| {
+        events_in(run, &FigureName { figure, ..scope }.to_string())
+    };
+    let reads_with = |cause: &Cause| -> u64 {
+        runs.values()
+            .map(|run| reads_in(run, &cause.figure()))
+            .sum()
+    };
+    let main_cause = Cause::ALL.into_iter().max_by_key(reads_with)?;
+    let example = runs.iter().find_map(|(seed, run)| {
+        let mut rows = run.causes.rows.iter();
+        let row = rows.find(|row| row.cause == main_cause)?;
+        Some((*seed, row.witnesses.first().copied()))
+    });
+    let mut with_stale_reads = runs.iter().filter(|(_, run)| reads_in(run, "stale") > 0);
+    example.or_else(|| with_stale_reads.next().map(|(seed, _)| (*seed, None)))
 }
 
 /// The number of events behind a run's share or count with this `name`; 0 if the run lacks that figure.

@@ -9,6 +9,8 @@ mod prediction;
 mod setup;
 mod values;
 
+pub use crate::causes::typical_stale_read;
+
 use crate::outline::NextStep;
 use crate::outline::findings::CellRuns;
 use crate::setup::Setup;

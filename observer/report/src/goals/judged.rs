@@ -3,7 +3,7 @@
 use super::{GoalRuns, MissingEvidence};
 use crate::causes::Harm;
 use crate::uncertainty::value_of_runs;
-use tidemark_metrics::definition::{FigureDefinition, FigureName};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::OracleResult;
 use tidemark_metrics::sweep::doubt::LatencyWithTimeouts;
 use tidemark_metrics::sweep::words::denominator;
@@ -44,7 +44,7 @@ pub(crate) fn judged_value(
     } else {
         Harm::behind(&figure)
     };
-    let causes = harm.map(|harm| harm.causes_within(FigureName::parse(figure.name), data.runs));
+    let causes = harm.map(|harm| harm.causes(Some(figure), data.runs));
     JudgedValue {
         text: value.filter(explains_result).map(|_| text),
         excess: if has_timed_out {

@@ -5,7 +5,7 @@ use crate::latency::notable_failures;
 use crate::{doubts, losses};
 use std::collections::BTreeMap;
 use tidemark_metrics::catalog::LOST_WRITES;
-use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
+use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
 use tidemark_metrics::sweep::RunSummary;
 use tidemark_metrics::sweep::doubt::{Doubt, Doubts, as_judged};
 use tidemark_stats::words::{count, counted, percent, sentence};
@@ -26,7 +26,7 @@ impl CellRuns<'_> {
         let is_shown = shown
             .iter()
             .any(|figure| Harm::behind(figure) == Some(harm));
-        is_shown || harm == Harm::Failures && self.notable_failures().is_some()
+        is_shown || harm == Harm::Failures && self.notable_failures(shown).is_some()
     }
 
     /// The sentence on the main causes of a harm; `None` if it did not occur, or is not [needed](Self::needs_causes).
@@ -39,9 +39,13 @@ impl CellRuns<'_> {
             && shown
                 .iter()
                 .all(|figure| figure.subject() != Subject::Availability);
-        let failed = self.notable_failures().filter(|_| is_hidden);
+        let failed = self.notable_failures(shown).filter(|_| is_hidden);
         let share = failed.map(|failed| format!("availability was only {}", percent(1.0 - failed)));
-        let parts = Vec::from_iter(share.into_iter().chain(harm.causes(self.runs).statement()));
+        let parts = Vec::from_iter(
+            share
+                .into_iter()
+                .chain(harm.causes(harm.scope_among(shown), self.runs).statement()),
+        );
         (!parts.is_empty()).then(|| self.placed(&parts.join("; ")))
     }
 
@@ -61,8 +65,17 @@ impl CellRuns<'_> {
         doubt.map_or(lost, |doubt| losses::at_least(lost, all, doubt))
     }
 
-    fn notable_failures(&self) -> Option<f64> {
-        let (served, all) = self.total(AVAILABILITY);
+    /// The share of operations that failed in the site and the phase of the `shown` figures, if it is notable.
+    fn notable_failures(&self, shown: &[FigureDefinition<'_>]) -> Option<f64> {
+        let scope = Harm::Failures.scope_among(shown);
+        let scope = FigureName::parse(scope.map_or("", |figure| figure.name));
+        let (served, all) = self.total(
+            &FigureName {
+                figure: AVAILABILITY,
+                ..scope
+            }
+            .to_string(),
+        );
         notable_failures((all > 0).then(|| served as f64 / all as f64))
     }
 
@@ -90,7 +103,7 @@ pub(crate) fn of_damage(cells: &[CellRuns<'_>]) -> Vec<String> {
         let verb = if lost == 1 { "was" } else { "were" };
         let all = counted(all, "acknowledged writes");
         sentences.push(cell.placed(&format!("{}{least} of {all} {verb} lost", count(lost))));
-        sentences.extend(Harm::LostWrites.causes(cell.runs).sentence());
+        sentences.extend(Harm::LostWrites.causes(None, cell.runs).sentence());
     }
 
     let is_damage = |figure: &&FigureDefinition<'_>| figure.is_wrong || figure.name == "lost_keys";

@@ -95,7 +95,8 @@ fn causes(sweep: SweepOverview<'_>) -> Document<'static> {
     for index in 0..sweep.figures.facts.cells.len() {
         let cell = sweep.cell(index);
         let harms = [Harm::StaleReads, Harm::Failures, Harm::LostWrites].into_iter();
-        let sentences = Vec::from_iter(harms.filter_map(|harm| harm.causes(cell.runs).sentence()));
+        let sentences =
+            Vec::from_iter(harms.filter_map(|harm| harm.causes(None, cell.runs).sentence()));
         if sentences.is_empty() {
             continue;
         }

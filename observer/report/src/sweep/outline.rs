@@ -189,7 +189,7 @@ impl<'a> Answer<'a> {
                 let mut briefs = Vec::new();
                 let cells = cells.iter().map(|cell| self.sweep.cell(*cell));
                 for cell in cells.filter(|cell| cell.needs_causes(harm, self.shown)) {
-                    let causes = harm.causes(cell.runs);
+                    let causes = harm.causes(harm.scope_among(self.shown), cell.runs);
                     let new = Vec::from_iter(
                         causes
                             .briefs()
@@ -224,7 +224,11 @@ impl<'a> Answer<'a> {
         } else {
             "stale"
         };
-        let cell = self.figures.worst_cell(&FigureDefinition::named(figure)?)?;
+        let explained =
+            (self.shown.iter().copied()).find(|shown| Harm::behind(shown) == Some(harm));
+        let cell = self
+            .figures
+            .worst_cell(&explained.or(FigureDefinition::named(figure))?)?;
         let runs = self.sweep.cell(cell);
         runs.needs_causes(harm, self.shown).then_some(cell)
     }

@@ -4,10 +4,7 @@ use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
 use crate::name::shortened;
 use std::collections::BTreeMap;
-use tidemark_core::id::OperationId;
 use tidemark_harness::run_dir::HistoryRetention;
-use tidemark_metrics::cause::Cause;
-use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::hlog;
 use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 use tidemark_plan_language::backends::{SIM, is_real};
@@ -15,7 +12,7 @@ use tidemark_plan_language::departure;
 use tidemark_plan_language::figures::precision;
 use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::summary::NextStep;
-use tidemark_report::sweep::PlanSummary;
+use tidemark_report::sweep::{PlanSummary, typical_stale_read};
 use tidemark_report::{claims, doubts, losses};
 
 impl SweepFolder {
@@ -48,7 +45,7 @@ impl SweepFolder {
         }
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let cells = record.sweep.cells.iter().zip(samples);
-        let examples = cells.map(|(cell, runs)| self.example(&cell.slug, runs));
+        let examples = cells.map(|(cell, runs)| self.example(&record.sweep, &cell.slug, runs));
         Ok(PlanSummary {
             setups,
             warnings,
@@ -63,10 +60,11 @@ impl SweepFolder {
     /// The command that explains a typical stale read of `cell`, whose `runs` these are. `None` if no read was stale.
     fn example(
         &self,
+        sweep: &SweepFacts,
         cell: &str,
         runs: &BTreeMap<u64, RunSummary>,
     ) -> anyhow::Result<Option<NextStep>> {
-        let Some((seed, read)) = typical_stale_read(runs) else {
+        let Some((seed, read)) = typical_stale_read(&sweep.asked_with_goals(), runs) else {
             return Ok(None);
         };
         let (_, run) = RunFolder::open(&self.run(cell, seed))?;
@@ -112,26 +110,4 @@ impl SweepFolder {
         }
         Ok(Vec::new())
     }
-}
-
-/// The seed of a run that had a stale read with the most frequent cause in these `runs`, and that read. If the runs did not look for causes,
-/// it is the first with a stale read, and the read is not known.
-fn typical_stale_read(runs: &BTreeMap<u64, RunSummary>) -> Option<(u64, Option<OperationId>)> {
-    let rows = || {
-        runs.iter()
-            .flat_map(|(seed, run)| run.causes.rows.iter().map(move |row| (*seed, row)))
-    };
-    let reads_with = |cause: &Cause| -> u64 {
-        let alike = rows().filter(|(_, row)| row.cause == *cause);
-        alike.map(|(_, row)| row.reads).sum()
-    };
-    let main_cause = Cause::ALL.into_iter().max_by_key(reads_with)?;
-    if let Some((seed, row)) = rows().find(|(_, row)| row.cause == main_cause) {
-        return Some((seed, row.witnesses.first().copied()));
-    }
-    let stale = FigureDefinition::named("stale")?;
-    let (seed, _) = runs
-        .iter()
-        .find(|(_, run)| run.value(&stale).0 > Some(0.0))?;
-    Some((*seed, None))
 }

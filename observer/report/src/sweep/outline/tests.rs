@@ -166,6 +166,26 @@ fn each_cell_has_the_main_causes_of_its_stale_reads() {
     }
 }
 
+/// If this fails, a figure of one phase is explained by what happened in another.
+#[test]
+fn causes_are_counted_where_the_figure_is() {
+    let mut facts = with_axes(&[1]);
+    facts.report = vec!["stale during after cut".to_owned()];
+    let values = [
+        ("stale", 0.5),
+        ("cause_fallback", 1.0),
+        ("stale during after cut", 0.1),
+        ("cause_down during after cut", 1.0),
+    ];
+    let runs = (1..=3).map(|seed| (seed, RunSummary::made(&values, &[])));
+    let said = text(facts, &vec![runs.collect()]);
+    assert!(
+        said.contains("stale reads after the end of “cut” happened because the replica was down"),
+        "{said}"
+    );
+    assert!(!said.contains("stand-in"), "{said}");
+}
+
 /// If this fails, lost data goes unnoticed because nobody asked about it.
 #[test]
 fn lost_writes_are_named_without_being_asked_for() {
