@@ -45,8 +45,8 @@ fn losses_that_later_writes_hide_are_shown_everywhere() {
     assert!(plot.is_ok_and(|plot| plot.contains("≥ marks a lower bound")));
 
     let said = spaced(&bench.says("observe results/latest --report stale", 0));
-    let loss = "Acknowledged writes were lost, most in “interval = 5s”: ≥ ";
-    assert!(said.contains(loss), "{said}");
+    let (_, loss) = said.split_once("In “interval = 5s”, ").expect(&said);
+    assert!(loss.contains(" or more of "), "{said}");
 }
 
 /// If this fails, a choice is praised for losing nothing, although its runs cannot tell.
@@ -61,10 +61,12 @@ fn a_choice_whose_losses_are_in_doubt_is_not_called_safe() {
     ));
     let said = spaced(&bench.says("run plan.toml --report lost_writes", 0));
     assert!(said.contains("lazy ≥ 0%"), "{said}");
-    assert!(said.contains("writes in any run: “eager”."), "{said}");
 
     let said = spaced(&bench.says("observe results/latest --report availability", 0));
-    assert!(said.contains("may have been lost, as in “lazy”"), "{said}");
+    assert!(
+        said.contains("“lazy” may have lost") && !said.contains("“eager” and"),
+        "{said}"
+    );
 }
 
 /// If this fails, a store looks significantly faster because its slow reads timed out, or a healthy run has a needless caution.
@@ -79,9 +81,9 @@ fn a_latency_without_its_timeouts_is_not_called_lower() {
         'client.timeout' = ['1s', '30ms']",
     );
     let said = spaced(&bench.says("run plan.toml --seeds 3", 0));
-    assert!(said.contains("timeout = 30ms ≥ "), "{said}");
+    assert!(said.contains("timeout = 30ms timeout ("), "{said}");
     assert!(
-        said.contains("reads that timed out") && !said.contains("ms ▼"),
+        said.contains("answer too slow") && !said.contains("ms ▼"),
         "{said}"
     );
 

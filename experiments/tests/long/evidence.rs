@@ -21,7 +21,7 @@ fn the_chances_are_those_of_the_history() {
     let said = says(
         &place,
         &format!(
-            "run sound.toml --set \"{crash}\" --set storage.kind=lsm --set workload.keys=40 --goal 'stale <= 90%'"
+            "run sound.toml --set \"{crash}\" --set storage.kind=lsm --set workload.keys=40 --goal 'stale <= 90%' --verbose"
         ),
         0,
     );
@@ -309,8 +309,8 @@ fn what_spoils_the_figures_stands_before_them() {
             &format!("run sound.toml --set warmup=500ms {overloaded} {sets}"),
             0,
         );
-        // The question and the set-up are the first two blocks.
-        assert!(said.split("\n\n").nth(2).unwrap().contains(words), "{said}");
+        // The question and the set-up are the first block.
+        assert!(said.split("\n\n").nth(1).unwrap().contains(words), "{said}");
     }
 }
 
@@ -380,7 +380,7 @@ fn verdict(place: &TempDir) -> Value {
 
 #[track_caller]
 fn has(place: &TempDir, arguments: &str, code: i32, words: &str) {
-    let said = says(place, arguments, code);
+    let said = says(place, &format!("{arguments} --verbose"), code);
     assert!(
         Vec::from_iter(said.split_whitespace())
             .join(" ")

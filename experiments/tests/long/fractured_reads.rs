@@ -145,7 +145,7 @@ fn goals_are_not_met_by_what_was_never_measured() {
         "{untested}"
     );
     let timed_out = bench.says("run plan.toml --goal latency_multi_get_ok_max_ms<=45ms", 9);
-    assert!(spaced(&timed_out).contains("timed out"), "{timed_out}");
+    assert!(spaced(&timed_out).contains("(timeout)"), "{timed_out}");
 }
 
 /// If this fails, a read does not wait for exactly its slowest key, or the oracles would not notice that.

@@ -44,7 +44,11 @@ fn only_the_requests_of_a_figure_test_its_faults() {
         ("fractured_reads <= 50%", 10, "met no write"),
         ("lost_writes <= 50%", 0, "checked writes"),
     ] {
-        let said = run(&bench, &format!("--no-history --goal '{goal}'"), code);
+        let said = run(
+            &bench,
+            &format!("--no-history --verbose --goal '{goal}'"),
+            code,
+        );
         assert!(said.contains(words), "{goal}: {said}");
     }
 }
@@ -401,7 +405,7 @@ fn single_runs_with_random_episodes_are_not_tested() {
             code,
         );
         assert_eq!(said.contains('▲'), code == 9, "{said}");
-        assert!(said.contains("--seeds 10"), "{said}");
+        assert!(code == 9 || said.contains("--seeds 10"), "{said}");
     }
 }
 

@@ -139,6 +139,7 @@ fn a_lean_run_is_repeated_if_a_delete_gets_no_answer() {
     let [full, lean] = Results::full_and_lean(&[
         "quickstart",
         "--set=duration=3s",
+        "--verbose",
         "--set=workload.deletes=0.2",
         "--set=client.update=blind",
         r#"--set=fault=[{ at = "1s", for = "1s", loss = 0.3 }]"#,

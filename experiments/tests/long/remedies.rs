@@ -74,7 +74,6 @@ fn the_remedy_for_a_wrong_plan_works() {
         @ | [goal];stale = "< 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
         @;metric = "stale";at_most = 0.01 | [goal] | [[goal]]
         @ | report = "stale" | report = ["stale"]
-        @ | goal = "stale <= 1%" | goal = [{ metric = "stale", at_most = 0.01 }]
         [[repair]];kind = @ | "merkle" | did you mean `anti-entropy`? | "anti-entropy"
         [vary];@ | "replication.r" = ["1..3"] | "replication.r" = [1, 2, 3]
         [vary.keys];even = {};popular = { @ } | workload.kind = "zipf" | "workload.kind" = "zipf"

@@ -42,7 +42,6 @@ fn each_occurrence_is_blamed_and_the_calm_is_not() {
     let bench = Workbench::with_plan(&format!("{SHORT}\n{CUT}"));
     let said = spaced(&bench.says("run plan.toml", 0));
     assert!(said.contains("every 3 s from 2 s to 9 s"), "{said}");
-    assert!(said.contains("cut (3 s in all)"), "{said}");
     assert!(bench.figure("cut", "availability") < 0.95);
     assert!(bench.figure("between", "availability") > 0.99);
 

@@ -283,7 +283,7 @@ fn the_summary_says_if_clients_ignore_new_members() {
             "clients know only the first members",
         ),
     ] {
-        let summary = spaced(&bench.says(&format!("run plan.toml {settings}"), 0));
+        let summary = spaced(&bench.says(&format!("run plan.toml --verbose {settings}"), 0));
         assert!(summary.contains(phrase), "{summary}");
     }
 }

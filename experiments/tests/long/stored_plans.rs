@@ -94,7 +94,13 @@ fn the_reports_of_the_slot_ring_say_that_it_is_uneven() {
         ("--seed", &["report.html"][..]),
         ("--seeds", &["report.html", "report.md"]),
     ] {
-        let run = |plan| tidemark(folder, &[&["run", plan, seeds, "2"], &cell[..]].concat()).1;
+        let run = |plan| {
+            tidemark(
+                folder,
+                &[&["run", plan, seeds, "2", "--verbose"], &cell[..]].concat(),
+            )
+            .1
+        };
         let said = run("dynamo");
         assert!(
             said.contains("run dynamo --backend") && !said.contains("uneven"),
@@ -113,7 +119,7 @@ fn the_reports_of_the_slot_ring_say_that_it_is_uneven() {
 #[test]
 fn the_flagship_opens_with_its_latency_crashes_and_loss() {
     let folder = tidemark_test_support::released::TestFolder::empty();
-    let said = folder.said("run dynamo --seeds 1 --set client.rate=10 --set client.failover=false --set vary.keys.clustered=false");
+    let said = folder.said("run dynamo --verbose --seeds 1 --set client.rate=10 --set client.failover=false --set vary.keys.clustered=false");
     let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
     let report = fs::read_to_string(folder.path("results/latest/report.html")).unwrap();
     for part in [

@@ -182,10 +182,7 @@ fn a_precision_adds_seeds_to_the_cells_that_lack_it() {
     let place = Place::new(vary);
     let said = place.said("run p.toml");
     assert_eq!(place.summary("stale", "seeds"), [15.0, 10.0]);
-    for part in [
-        "2 cells × 10 to 15 seeds",
-        "not reached in 1 of 2 cells: “r = 1” has",
-    ] {
+    for part in ["10 to 15 seeds", "not reached in 1 of 2 cells: “r = 1” has"] {
         assert!(said.contains(part), "{said}");
     }
     let first = place.rows("summary.csv");

@@ -132,7 +132,7 @@ fn what_is_not_replayed_is_refused_or_counted() {
     );
     assert!(
         bench
-            .says("run plan.toml", 0)
+            .says("run plan.toml --verbose", 0)
             .contains("8e5ddc681303c1b5fdd6c2237fa2b096814e84cbf7a1c4c3a51f1c7cf5fa2d4e"),
         "the hash is that of sha256sum"
     );
@@ -386,7 +386,7 @@ fn an_earlier_result_repeats_without_its_repeat_counts() {
         "time,op,key,op_count\n0,get,a,3\n1,get_lease,a,1\n",
         "skip_bad_rows = true\nfound = { file = 't.csv', sha256 = '2b2cf89e2b4231de704518f254fd14af8c4fb0dc1db6ed3e30f6a58123041a3a' }",
     );
-    for line in ["run plan.toml", "plan check results/latest"] {
+    for line in ["run plan.toml --verbose", "plan check results/latest"] {
         assert_has(
             &bench.says(line, 0),
             &["gives 1 get,", "workload.columns.repeat = \"op_count\""],
@@ -402,7 +402,10 @@ fn rates_cover_all_rows_and_only_the_time_of_the_trace() {
         &format!("time_ms,op,key\n{}", String::from_iter(rows)),
         "[[phase]]\nname = 'late'\nat = '2s'",
     );
-    for line in ["run plan.toml", "observe results/latest"] {
+    for line in [
+        "run plan.toml --verbose",
+        "observe results/latest --verbose",
+    ] {
         assert_has(
             &bench.says(line, 0),
             &["lasts 2 s", "ends early, at 3 s", "duration = \"3s\""],
@@ -447,7 +450,7 @@ fn doubtful_traces_are_named_before_and_after_the_run() {
         ),
     ] {
         let bench = with_options(content, options);
-        for line in ["plan check plan.toml", "run plan.toml"] {
+        for line in ["plan check plan.toml", "run plan.toml --verbose"] {
             assert_has(&bench.says(line, 0), &[remedy]);
         }
     }

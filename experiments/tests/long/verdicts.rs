@@ -34,7 +34,7 @@ fn what_a_run_did_not_test_is_not_judged() {
     ] {
         // Without a claim, it is told, but decides nothing.
         let said = says(&place, &format!("run {plan}"), 0);
-        let after_the_setup = said.split("\n\n").nth(2).unwrap();
+        let after_the_setup = said.split("\n\n").nth(1).unwrap();
         assert!(after_the_setup.contains(incident), "{said}");
         for asked in [
             "--goal 'writes_lost <= 0'",

@@ -1,5 +1,6 @@
 //! What the summary and the report of a sweep say.
 
+mod answer;
 pub(crate) mod chapters;
 mod choices;
 mod legend;

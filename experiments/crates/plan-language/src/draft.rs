@@ -12,7 +12,9 @@ use crate::latency_files::{LatencyColumn, columns, read_files};
 use crate::schema::schema_check;
 use crate::source::builtin::{BASE_PLAN, LayerFiles, is_built_in, is_in_results, read};
 use crate::source::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
-use crate::source::layers::{BasePlan, Layers, PlanOverride, error_in_source, parse, parse_set};
+use crate::source::layers::{
+    BasePlan, Layers, PlanOverride, error_in_source, has_password, parse, parse_set,
+};
 use crate::source::{inherited, sources};
 use crate::store_model::{misplaced_setting, modelled};
 use std::path::Path as FilePath;
@@ -23,7 +25,6 @@ use tidemark_console::diagnostic::source::{KeyOrValue, Source, SourceKind};
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::registry::Options;
 use tidemark_replica::declaration::Declaration;
-use tidemark_store_interface::without_passwords;
 use toml::{Table, Value as Toml};
 
 /// A plan as written, before a back-end is chosen.
@@ -299,19 +300,6 @@ fn refuse_password(set: &str) -> anyhow::Result<()> {
         return Err(error).class(ErrorClass::Usage);
     }
     Ok(())
-}
-
-/// True if a setting, written as `key=value`, gives a password to another store or to a command.
-pub(crate) fn has_password(set: &str) -> bool {
-    let pairs = Vec::from_iter(
-        set.split('=')
-            .map(|part| part.trim_matches([' ', '"', '\''])),
-    )
-    .join("=");
-    let words = pairs.split([' ', ',', '[', ']', '"', '\'']);
-    let words = Vec::from_iter(words.filter(|word| !word.is_empty()).map(str::to_owned));
-    let is_for_program = ["system", "command"].iter().any(|key| set.contains(key));
-    is_for_program && without_passwords(&words) != words
 }
 
 /// Adds the plan in `source` to the layers, after the plans that it extends.

@@ -200,7 +200,7 @@ fn changes_and_hints_are_not_judged_if_nodes_have_forgotten_each_other() {
 /// If this fails, a log leaves damaged keys unreadable, or its convergence is not judged.
 #[test]
 fn a_log_restores_damaged_keys() {
-    let run = Run::of("long/answers/bit-rot-on-a-leader", &[]);
+    let run = Run::of("long/answers/bit-rot-on-a-leader", &["--verbose"]);
     assert_eq!(run.code, Some(0), "{}", run.text);
     for line in ["✓ once all replicas are up", "✓ requests succeed again"] {
         assert!(run.text.contains(line), "{}", run.text);

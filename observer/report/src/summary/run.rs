@@ -62,6 +62,11 @@ impl<'a> RunOverview<'a> {
             .findings
             .extend(losses::sentences(&figures.loss_episodes));
         outline.findings.extend(findings::duplicates(figures));
+        let changes = figures.member_changes.iter();
+        for change in changes.filter(|change| !change.is_complete) {
+            let sentence = format!("The change “{}” did not complete.", change.name);
+            outline.findings.push(sentence);
+        }
 
         outline.appendix = theory::section(&figures.oracles, usize::MAX);
         if asked.has_report {
@@ -257,6 +262,9 @@ impl<'a> RunOverview<'a> {
         let of_phase = |phase: &'a PhaseFigures| Scope {
             label: if phase.name == "quiet" && !phase.fault {
                 "before the faults".to_owned()
+            } else if figures.windows.contains(phase) {
+                // A span that the plan has named overlaps the phases, whose rows include its operations.
+                format!("{} (also counted above)", phase.label())
             } else {
                 phase.label()
             },

@@ -1,10 +1,11 @@
 //! The table of a sweep that compares *choices*, the alternatives under the plan's `[vary.choice]`. A *condition* is a combination of the
 //! other settings that the sweep varies. Each choice has a row with its worst value of each figure under any condition.
 
-use super::outline::{Answer, mark};
+use super::answer::{Answer, mark};
 use crate::outline::Outline;
 use crate::outline::findings::ShownValues;
 use crate::table::{Cell, Row, Table};
+use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_metrics::sweep::choice::{ChoiceTable, Condition};
@@ -60,6 +61,21 @@ pub(super) fn add_table(outline: &mut Outline<'_>, answer: Answer<'_>, choices: 
     outline
         .findings
         .extend(choices.ranking(answer.sweep.samples));
+    outline.findings.extend(doubtful_losses(answer, choices));
+}
+
+/// Names the choices that may have lost writes, so that none is picked as safe. `None` if the table has that figure.
+fn doubtful_losses(answer: Answer<'_>, choices: &ChoiceTable<'_>) -> Option<String> {
+    let is_in_doubt = |choice: &usize| {
+        let mut cells = choices.conditions.iter().map(|under| under.cell(*choice));
+        cells.any(|cell| answer.figures.doubt(cell, LOST_WRITES).is_some())
+    };
+    let doubtful = Vec::from_iter((0..choices.names.len()).filter(is_in_doubt));
+    let is_shown = answer.shown.iter().any(|figure| figure.name == LOST_WRITES);
+    (!is_shown && !doubtful.is_empty()).then(|| {
+        let names = choices.quoted(&doubtful);
+        format!("{names} may have lost acknowledged writes; `--report lost_writes` says why.")
+    })
 }
 
 /// The head of a figure's column: its goals, or else its label.

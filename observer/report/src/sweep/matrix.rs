@@ -3,7 +3,7 @@
 //! A sweep over three or more axes soon has more cells than a screen has lines. Its table then has the cells of the first two axes, and a
 //! sentence says what each case of the other axes changes.
 
-use super::outline::{Answer, mark};
+use super::answer::{Answer, mark};
 use crate::latency::failures_beside;
 use crate::outline::findings::{ShownValues, badness};
 use crate::outline::{KeptRows, Outline};

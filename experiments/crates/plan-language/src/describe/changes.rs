@@ -1,9 +1,8 @@
 //! Lists what a user's own plan files and command line have changed, for the set-up of a summary.
 
 use crate::Plan;
-use crate::draft::has_password;
 use crate::keys::{FAULT, KIND, QUESTION, SEED, SWEEP_KEYS, VARY};
-use crate::source::layers::Layers;
+use crate::source::layers::{Layers, has_password};
 use toml::{Table, Value as Toml};
 
 /// The settings in which a plan differs from the built-in plan or the result that it builds on.

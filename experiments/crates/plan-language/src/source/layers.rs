@@ -13,6 +13,7 @@ use std::sync::Arc;
 use tidemark_console::diagnostic::error::{LocatedError, PlanError, PlanErrors};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
 use tidemark_console::diagnostic::source::{self, KeyOrValue, Source, SourceKind};
+use tidemark_store_interface::without_passwords;
 use toml::{Table, Value as Toml};
 
 /// A plan merged from several texts. It remembers which text set which part, so that errors can point at their source.
@@ -445,4 +446,17 @@ fn set_at_path(table: &mut Table, path: &Path, value: Toml) -> Result<(), String
     }
     *place = value;
     Ok(())
+}
+
+/// True if a setting, written as `key=value`, gives a password to another store or to a command.
+pub(crate) fn has_password(set: &str) -> bool {
+    let pairs = Vec::from_iter(
+        set.split('=')
+            .map(|part| part.trim_matches([' ', '"', '\''])),
+    )
+    .join("=");
+    let words = pairs.split([' ', ',', '[', ']', '"', '\'']);
+    let words = Vec::from_iter(words.filter(|word| !word.is_empty()).map(str::to_owned));
+    let is_for_program = ["system", "command"].iter().any(|key| set.contains(key));
+    is_for_program && without_passwords(&words) != words
 }
