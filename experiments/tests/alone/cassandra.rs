@@ -22,7 +22,7 @@ fn cassandra_is_stale_in_a_cut_and_serves_through_a_crash() {
     fs::write(place.path().join("plan.toml"), PLAN).unwrap();
     let mut run = tidemark();
     let output = run
-        .args(["run", "plan.toml"])
+        .args(["run", "plan.toml", "--verbose"])
         .current_dir(&place)
         .output()
         .unwrap();

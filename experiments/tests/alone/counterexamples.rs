@@ -12,11 +12,7 @@ fn a_counterexample_has_the_operations_that_contradict_each_other() {
     let _turn = crate::alone();
     let folder = with_plan("", "");
     let said = says(&folder, &["run", "plan.toml"], 9);
-    let after_the_setup = said.split("\n\n").nth(2).unwrap();
-    assert!(
-        after_the_setup.contains("✗ every key is linearizable"),
-        "{said}"
-    );
+    assert!(said.contains("\n✗ every key is linearizable"), "{said}");
     let listed = said
         .split("c2.7 is operation 7 of client c2):\n")
         .nth(1)

@@ -88,7 +88,10 @@ fn run_plan(protocol: &str, plan: &str) -> (Option<i32>, String, TempDir) {
     let folder = TempDir::new().unwrap();
     fs::write(folder.path().join("idea.py"), protocol).unwrap();
     fs::write(folder.path().join("plan.toml"), plan).unwrap();
-    let (code, text) = tidemark(folder.path(), &["run", "plan.toml", "--backend", "real"]);
+    let (code, text) = tidemark(
+        folder.path(),
+        &["run", "plan.toml", "--backend=real", "--verbose"],
+    );
     (code, text, folder)
 }
 

@@ -12,7 +12,7 @@ use tidemark_test_support::released::{Node, TestFolder};
 fn the_starter_of_a_crdt_keeps_its_promises_and_laws() {
     let folder = TestFolder::with("d5fcf137/own-types").using(ADDITIONS);
     let summary = folder.said(
-        "run starter.toml --set duration=4s --set settle=2s --set fault[0].at=1500ms --set fault[0].for=2s --set workload.keys=3",
+        "run starter.toml --set duration=4s --set settle=2s --set fault[0].at=1500ms --set fault[0].for=2s --set workload.keys=3 --verbose",
     );
     assert!(summary.contains("✓ the merge is associative"), "{summary}");
 }
