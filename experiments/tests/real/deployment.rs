@@ -110,7 +110,7 @@ fn times_of_a_node_with_another_clock_are_those_of_the_observer() {
         ["n1", "n2", "n1"],
         "in the order in which they were asked for"
     );
-    let said = tidemark(&["observe", folder]).said;
+    let said = tidemark(&["observe", folder, "--verbose"]).said;
     let sentence = "n2~1 reads a different clock than the observer. Those timestamps were shifted by −86,400 s (±";
     let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.replace('\u{a0}', " ").contains(sentence), "{said}");
