@@ -1,6 +1,7 @@
 //! A protocol of one's own that has a leader, and promises more than it keeps after a failover.
 
 use crate::workbench::Workbench;
+use tidemark_test_support::output::spaced;
 
 /// If this fails, a fault misses the protocol's leader, or the protocol's refusals are blamed on a quorum that it does not have.
 #[test]
@@ -18,7 +19,7 @@ fn faults_and_figures_follow_the_leader_that_a_protocol_names() {
     assert!((900.0..1_400.0).contains(&failover), "{failover}");
     assert_eq!(bench.figure("whole", "failures_no_quorum"), 0.0);
     assert!(
-        said.contains("failed because a node refused: “no leader”"),
+        spaced(&said).contains("because a node refused: “no leader”"),
         "{said}"
     );
     assert!(said.contains("✗ every key is linearizable"), "{said}");
@@ -32,7 +33,7 @@ fn a_sweep_names_the_cell_and_the_seed_that_broke_a_promise() {
     bench.says(&format!("{sweep} --set check_promises=false"), 0);
     let said = bench.says(sweep, 9);
     assert!(
-        said.contains("✗ soon: every key is linearizable") && !said.contains("✗ never"),
+        spaced(&said).contains("broken in 1 of 2 cells; the worst is “soon”"),
         "{said}"
     );
     assert!(said.contains("in 2 of 2 runs, first with seed 7"), "{said}");

@@ -112,7 +112,7 @@ fn a_server_that_ends_is_quoted() {
 /// If this fails, a reader takes the program's time for the store's.
 #[test]
 fn the_report_says_what_the_program_adds_to_latency() {
-    let (code, said, out) = ended(tidemark().args(["run", TOY, "--set", "settle=0s"]));
+    let (code, said, out) = ended(tidemark().args(["run", TOY, "--set=settle=0s", "--verbose"]));
     let page = fs::read_to_string(out.path().join("latest/report.html")).unwrap();
     assert_eq!(code, Some(0), "{said}");
     let log = fs::read_to_string(out.path().join("latest/c1.log")).unwrap();

@@ -449,7 +449,7 @@ pub(super) fn run(plan: &str, sets: &[&str]) -> (i32, String, TempDir) {
 
 pub(super) fn run_with(mut program: Command, plan: &str, sets: &[&str]) -> (i32, String, TempDir) {
     let sets = sets.iter().flat_map(|set| ["--set", set]);
-    let (code, said, out) = ended(program.args(["run", plan]).args(sets));
+    let (code, said, out) = ended(program.args(["run", plan, "--verbose"]).args(sets));
     let said = flowing(&said);
     let is_met = code == Some(10) && lacks_only_writes(&said, &out);
     (if is_met { 0 } else { code.unwrap() }, said, out)

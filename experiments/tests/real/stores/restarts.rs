@@ -70,7 +70,7 @@ impl Run {
             "settle=1s".to_owned(),
         ];
         let mut run = tidemark();
-        run.args(["run", TOY])
+        run.args(["run", TOY, "--verbose"])
             .args(settings.iter().flat_map(|setting| ["--set", setting]));
         let (_, said, out) = ended(&mut run);
         let read = |name| {

@@ -80,7 +80,7 @@ fn run(sets: &[&str]) -> (String, TempDir) {
     let sets = sets.iter().flat_map(|set| ["--set", set]);
     let (_, said, out) = ended(
         tidemark()
-            .args(["run", TOY, "--set", "settle=2s"])
+            .args(["run", TOY, "--set=settle=2s", "--verbose"])
             .args(sets),
     );
     (said, out)
