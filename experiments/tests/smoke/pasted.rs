@@ -62,7 +62,7 @@ fn the_commands_of_shards_and_sweeps_work() {
     let search = merged("fuzz --seeds 1");
     assert!(search.contains("tried 1 plan"), "{search}");
     merged("run 'my plan.toml' --seeds 2");
-    let sweep = paste(&folder, "tidemark observe 'my results/latest' --verbose");
+    let sweep = paste(&folder, "tidemark observe results/latest --verbose");
     paste(&folder, suggested(&sweep, "tidemark run"));
     assert!(folder.path("results/latest/cells.csv").exists());
 }
