@@ -117,7 +117,7 @@ fn a_read_is_not_judged_if_it_is_unknown_what_a_write_replaced() {
     assert_eq!(figures.share("stale")["count"], 0);
     assert_eq!(figures.share("stale")["of"], 2);
     assert_eq!(figures.share("lost_writes")["count"], 0);
-    let summary = cluster.paste("tidemark observe");
+    let summary = cluster.paste("tidemark observe --verbose");
     assert!(summary.contains("3 reads were not judged"), "{summary}");
     let first = figures["unjudged_reads"]["first"].as_str().unwrap();
     let story = cluster.paste(&format!("tidemark why results/latest {first}"));

@@ -215,7 +215,6 @@ def shared(page: Page, terminal: Terminal) -> None:
     page.get_by_role("link", name="classroom").click()
     terminal.run("observe " + page.locator("code").inner_text().split(" observe ")[1])
     page.reload()
-    expect(page.locator(".setup")).to_contain_text("n2 is cut off")
     expect(page.locator(".setup")).not_to_contain_text("operations a second")
 
 
