@@ -377,7 +377,8 @@ fn add_plan_layers(
         layers.table.insert(QUESTION.to_owned(), "".into());
     }
     if is_built_in || stored.is_some() {
-        let (name, table) = (plan.to_owned(), layers.table.clone());
+        let name = plan.to_owned();
+        let table = layers.table.clone();
         layers.base = Some(Arc::new(BasePlan { name, table }));
     }
     if stored.is_some() {
