@@ -24,9 +24,7 @@ fn every_command_in_a_block_parses() {
 #[test]
 fn every_command_in_a_sentence_parses() {
     let mut parsed = 0;
-    // The usage lines in the reference of commands are patterns, and come from the program.
-    let pages = pages().into_iter();
-    for page in pages.filter(|page| page.path != super::help::COMMANDS) {
+    for page in pages() {
         let prose = page.prose().replace('\n', " ");
         let spans = prose.split('`').skip(1).step_by(2);
         for call in spans

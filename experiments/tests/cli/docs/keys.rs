@@ -1,17 +1,19 @@
-//! The reference of plan keys is generated from the plan's JSON Schema.
+//! The reference of plan keys is generated from the plan's JSON Schema, and from the list of strategies.
 
 use super::links::anchor;
 use super::{escaped, printed, quote, table, top};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs;
+use tidemark::list::{Guarantee, seams};
 
-/// If this fails, the manual describes other keys, types or defaults than plans have.
+/// If this fails, the manual describes other keys, types, defaults or strategies than plans have.
 #[test]
 fn every_key_is_listed() {
     let schema: Value = serde_json::from_str(&printed(&top(), "plan schema")).unwrap();
     let (tables, plain): (Vec<_>, Vec<_>) = keys(&schema).partition(|(_, key)| is_table(key));
     let plain = plain.into_iter().flat_map(|(name, key)| rows(name, key));
-    let mut sections = vec![("Top level".to_owned(), table(HEAD, plain))];
+    let mut sections = vec![("Top level".to_owned(), key_table(plain))];
     let (defaults, network) = (smallest_plan(), kinds(&schema["properties"]["network"]));
     for (name, key) in tables {
         let mut text = format!("{}\n\n", about(key));
@@ -19,8 +21,8 @@ fn every_key_is_listed() {
         text += &match name {
             "network" => rules(&kinds, &[]),
             "fault" => rules(&kinds, &network),
-            _ if kinds.is_empty() => table(HEAD, fields("", key)),
-            _ => strategies(&kinds, defaults.get(name)),
+            _ if kinds.is_empty() => key_table(fields("", key)),
+            _ => strategies(name, &kinds, defaults.get(name)),
         };
         let heading = match key.get("items") {
             Some(_) => format!("`[[{name}]]`"),
@@ -72,14 +74,56 @@ struct Shared {
     mark: &'static str,
 }
 
-/// The section of a table with a `kind`. `default` is that table in a plan that leaves it out.
-fn strategies(kinds: &[Kind<'_>], default: Option<&toml::Value>) -> String {
-    let names = kinds.iter().map(|kind| kind.name);
-    let mut text = format!("`kind` is one of {}.", listed(names));
+/// A table of keys. If several have the same choices, only the first lists them.
+fn key_table(rows: impl IntoIterator<Item = Row>) -> String {
+    let mut first_keys: BTreeMap<String, String> = BTreeMap::new();
+    let rows = rows.into_iter().map(|[name, kind, default, mut meaning]| {
+        if let Some((own, choices)) = meaning.split_once("<br>") {
+            let first = first_keys.entry(choices.to_owned()).or_insert(name.clone());
+            if *first != name {
+                meaning = format!("{own} The choices are those of {first}.");
+            }
+        }
+        let meaning = meaning.trim_start_matches("<br>").trim_start().to_owned();
+        [name, kind, default, meaning]
+    });
+    table(HEAD, rows)
+}
+
+/// The section of the table `seam`, which has a `kind`. `default` is that table in a plan that leaves it out.
+fn strategies(seam: &str, kinds: &[Kind<'_>], default: Option<&toml::Value>) -> String {
+    let (_, rows) = seams().into_iter().find(|(name, _)| *name == seam).unwrap();
+    let described = rows
+        .iter()
+        .map(|(name, about, _)| [format!("`{name}`"), escaped(about)]);
+    let mut text = table(["kind", "what it is"], described);
     if let Some(kind) = default.and_then(|table| table.get("kind")?.as_str()) {
-        text += &format!(" The default is `{kind}`.");
+        text += &format!("The default is `{kind}`.\n\n");
     }
-    text + "\n\n" + &options(kinds, &[])
+    text + &guarantees(&rows) + &options(kinds, &[])
+}
+
+/// A table with each guarantee of some strategies once; nothing if they give none.
+fn guarantees(strategies: &[tidemark::list::Row]) -> String {
+    let mut all: Vec<&Guarantee> = Vec::new();
+    for guarantee in strategies.iter().flat_map(|(_, _, own)| own) {
+        if !all.contains(&guarantee) {
+            all.push(guarantee);
+        }
+    }
+    if all.is_empty() {
+        return String::new();
+    }
+    let rows = all.into_iter().map(|guarantee| {
+        let giving = strategies
+            .iter()
+            .filter(|(_, _, own)| own.contains(guarantee));
+        let kinds = listed(giving.map(|(name, _, _)| *name));
+        let (promise, conditions) = guarantee;
+        let sentence = tidemark_fuzz::row(*promise).sentence.to_owned();
+        [kinds, sentence, conditions.clone()]
+    });
+    table(["kind", "guarantee", "conditions"], rows)
 }
 
 /// The section of a list of rules or faults. It does not repeat the keys of the kinds in `known`.
@@ -93,11 +137,7 @@ fn rules(kinds: &[Kind<'_>], known: &[Kind<'_>]) -> String {
             "Each table is a rule with the keys of [`[[network]]`](#network), or has one of these keys:"
         }
     };
-    format!(
-        "{lead}\n\n{}{}",
-        table(HEAD, choices),
-        options(kinds, known)
-    )
+    format!("{lead}\n\n{}{}", key_table(choices), options(kinds, known))
 }
 
 /// Tables of options: one for each set of kinds that share some.
@@ -121,7 +161,7 @@ fn options(kinds: &[Kind<'_>], known: &[Kind<'_>]) -> String {
         } else {
             listed(names)
         };
-        format!("**Keys of {names}**\n\n{}", table(HEAD, keys.concat()))
+        format!("**Keys of {names}**\n\n{}", key_table(keys.concat()))
     });
     tables.collect()
 }
@@ -138,7 +178,6 @@ fn rows(name: &str, key: &Value) -> Vec<Row> {
         }
         below = fields(&format!("{name}."), key);
     }
-    let meaning = meaning.trim_start_matches("<br>").to_owned();
     // The default of a table is left out if its keys have their own.
     let is_below = !below.is_empty() && below.iter().all(|[_, _, default, _]| !default.is_empty());
     let default = key.get("default").filter(|_| !is_below);

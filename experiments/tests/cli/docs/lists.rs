@@ -1,56 +1,23 @@
-//! The reference lists every strategy, built-in plan and figure.
+//! The reference lists every built-in plan and figure.
 
 use super::{escaped, quote, read, table};
-use tidemark::list::{Guarantee, seams};
 use tidemark_metrics::definition::{FigureDefinition, Unit, Visibility};
 use tidemark_metrics::lookup;
 use tidemark_plan_language::builtin;
 
-/// If this fails, the manual lists strategies that do not exist, or lacks some.
-#[test]
-fn every_strategy_is_listed() {
-    let mut text = String::new();
-    for (seam, rows) in seams() {
-        text += &format!("## {seam}\n\n");
-        let has_guarantees = rows.iter().any(|(.., guarantees)| !guarantees.is_empty());
-        let rows = rows.iter().map(|(name, about, guarantees)| {
-            let guarantees: Vec<_> = guarantees.iter().map(guarantee).collect();
-            [format!("`{name}`"), escaped(about), guarantees.join("<br>")]
-        });
-        text += &if has_guarantees {
-            table(["kind", "what it is", "guarantees"], rows)
-        } else {
-            let rows = rows.map(|[name, about, _]| [name, about]);
-            table(["kind", "what it is"], rows)
-        };
-    }
-    quote("docs/reference/strategies.md", "seams", &text);
-}
-
-/// If this fails, the manual lists plans that do not exist, or lacks some. Write the setup of a new plan into its row.
+/// If this fails, the manual lists plans that do not exist, or lacks some. Write the row of a new preset or model by hand.
 #[test]
 fn every_plan_is_listed() {
     let link = |name: &str| format!("[`{name}`](../../experiments/plans/{name}.toml)");
-    for folder in ["anomalies", "systems", "models"] {
-        let plans = builtin().filter(|(name, _)| name.starts_with(&format!("{folder}/")));
-        let rows = plans.map(|(name, question)| [link(name), question]);
-        quote(PLANS, folder, &table(["plan", "question"], rows));
-    }
-    // The setup is written by hand, so it is taken from the page.
-    let page = read(PLANS);
-    let setup = |name: &str| {
-        let start = format!("| {} |", link(name));
-        let row = page.lines().find(|line| line.starts_with(&start))?;
-        Some(row.rsplit('|').nth(1)?.trim().to_owned())
-    };
     let plans = builtin().filter(|(name, _)| !name.contains('/'));
-    let rows =
-        plans.map(|(name, question)| [link(name), question, setup(name).unwrap_or_default()]);
-    let rows: Vec<_> = rows.collect();
-    let text = table(["plan", "question", "setup"], rows.clone());
-    quote(PLANS, "plans", &text);
-    for [name, _, setup] in rows {
-        assert!(!setup.is_empty(), "{PLANS} lacks the setup of {name}");
+    let rows = plans.map(|(name, question)| [link(name), question]);
+    quote(PLANS, "plans", &table(["plan", "question"], rows));
+    let plans = builtin().filter(|(name, _)| name.starts_with("anomalies/"));
+    let rows = plans.map(|(name, question)| [link(name), question]);
+    quote(PLANS, "anomalies", &table(["plan", "question"], rows));
+    let page = read(PLANS);
+    for (name, _) in builtin() {
+        assert!(page.contains(&link(name)), "{PLANS} lacks {name}");
     }
 }
 
@@ -61,40 +28,46 @@ fn every_figure_is_listed() {
     for (heading, about) in SECTIONS {
         let figures = FigureDefinition::all().filter(|figure| section(figure) == heading);
         let rows = figures.map(|figure| {
-            let (name, unit) = (format!("`{}`", figure.name), unit(figure.unit).to_owned());
             [
-                name,
-                figure.about(),
-                unit,
+                format!("`{}`: {}", figure.name, figure.about()),
+                unit(figure.unit).to_owned(),
                 scopes(figure),
                 escaped(figure.meaning),
             ]
         });
         text += &format!("## {heading}\n\n{about}\n\n");
-        text += &table(["name", "label", "unit", "also by", "meaning"], rows);
+        text += &merged(["name and label", "unit", "scopes", "meaning"], rows);
     }
     text += "## Other figures of a run\n\nA sweep has these in `summary.csv`, and elsewhere if the plan asks for them. `N` stands for a number.\n\n";
     let rows = lookup::singles().map(|it| {
         [
-            format!("`{}`", it.name),
-            it.about(),
+            format!("`{}`: {}", it.name, it.about()),
             unit(it.unit).to_owned(),
             scopes(it),
         ]
     });
-    text += &table(["name", "label", "unit", "also by"], rows);
+    text += &merged(["name and label", "unit", "scopes"], rows);
     text += "## Distributions\n\nFor `*`, write `mean`, `p50`, `p90`, `p99`, `p999` or `max`: `t_staleness_p50_ms` is “t-staleness p50”.\n\n";
     let rows = lookup::distributions().iter().map(|it| {
         let mean = it.name("mean");
         let mean = FigureDefinition::named(&mean).unwrap();
-        [
-            format!("`{}`", it.name("*")),
-            it.label().to_owned(),
-            scopes(&mean),
-        ]
+        [format!("`{}`: {}", it.name("*"), it.label()), scopes(&mean)]
     });
-    text += &table(["name", "label", "also by"], rows);
+    text += &merged(["name and label", "scopes"], rows);
     quote("docs/reference/figures.md", "figures", &text);
+}
+
+/// A table in which neighbours share a row if they differ only in the first column.
+fn merged<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let mut rows: Vec<[String; N]> = rows.collect();
+    rows.dedup_by(|row, above| {
+        let is_alike = row[1..] == above[1..];
+        if is_alike {
+            above[0] = format!("{}<br>{}", above[0], row[0]);
+        }
+        is_alike
+    });
+    table(head, rows)
 }
 
 /// The parts of a run for which a figure can be had.
@@ -104,19 +77,14 @@ fn scopes(figure: &FigureDefinition<'_>) -> String {
         ("clients", figure.has_sites()),
         ("time", tidemark_metrics::timeline::has(figure)),
     ];
+    if all.iter().all(|(_, has)| *has) {
+        return "all".to_owned();
+    }
     Vec::from_iter(
         all.into_iter()
             .filter_map(|(word, has)| has.then_some(word)),
     )
     .join(", ")
-}
-
-fn guarantee((promise, conditions): &Guarantee) -> String {
-    let guarantee = tidemark_fuzz::row(*promise).sentence;
-    match conditions.as_str() {
-        "" => format!("• {guarantee}"),
-        conditions => format!("• {guarantee} ({conditions})"),
-    }
 }
 
 fn section(figure: &FigureDefinition<'_>) -> &'static str {

@@ -1,4 +1,4 @@
-//! Plays the same scenes on a TCP link of the proxy and on the kernel's TCP, and holds both to the table in `results/loss/README.md`.
+//! Plays the same scenes on a TCP link of the proxy and on the kernel's TCP, and holds both to the table in `results/trust.md`.
 //!
 //! In each scene, the end A acts while a fault is in force, and B is the other end. `--nocapture` shows when each of them saw what.
 
@@ -28,7 +28,7 @@ fn each_end_sees_through_the_proxy_what_it_sees_through_the_kernel() {
     });
     let logs = side_by_side(cells, |(row, fault, network)| row.play(fault, network));
 
-    let table = include_str!("../../../../results/loss/README.md");
+    let table = include_str!("../../../../results/trust.md");
     let mut unknown = Vec::new();
     for (row, logs) in rows.iter().zip(logs.chunks(Fault::ALL.len())) {
         for (fault, log) in Fault::ALL.iter().zip(logs) {
