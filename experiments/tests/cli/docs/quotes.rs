@@ -42,7 +42,7 @@ fn the_story_of_a_stale_read_is_current() {
     printed(folder.path(), "run quickstart --backend sim");
     let story = printed(folder.path(), "why results/latest c13.282");
     assert!(story.contains("cut by a partition"), "{story}");
-    quote("docs/guide/stale-reads.md", "why", &block(&story));
+    quote("docs/guide/reports.md", "why", &block(&story));
 }
 
 /// If this fails, the manual quotes an outdated verdict, or lists outdated formats and models.
