@@ -5,7 +5,7 @@
 //!
 //! With the feature `cluster`, `LocalCluster` starts nodes inside your own process, for tests.
 //!
-//! The manual's page `docs/guide/rust-client.md` has complete programs.
+//! The manual's page `docs/guide/clients.md` has complete programs.
 
 #![warn(missing_docs)]
 
@@ -33,5 +33,5 @@ pub use write::{CompareAndSet, Context, Written};
 /// Runs the programs in the manual's page on the Rust client as doc tests. They fail if a program no longer compiles, or if the page's
 /// shopping cart example loses an item.
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/guide/rust-client.md")]
+#[doc = include_str!("../../docs/guide/clients.md")]
 struct Manual;

@@ -230,7 +230,7 @@ class Package(unittest.TestCase):
         self.assertLess(partial.runs.height, 999)
 
     def test_the_first_example_of_the_manual_works(self):
-        page = (CHECKOUT / "docs/guide/python.md").read_text(encoding="utf-8")
+        page = (CHECKOUT / "docs/guide/plots.md").read_text(encoding="utf-8")
         example = re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0]
         subprocess.run([sys.executable, "-c", example], check=True, capture_output=True)
         self.assertTrue(Path("quorums.png").exists())

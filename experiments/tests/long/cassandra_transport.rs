@@ -226,11 +226,11 @@ fn unavailable_is_retried_once_and_only_with_failover() {
     );
 }
 
-/// If this fails, the settings in `upgrading.md` no longer give the preset of release 20e958d2, whose program gave these figures.
+/// If this fails, the settings in `CHANGELOG.md` no longer give the preset of release 20e958d2, whose program gave these figures.
 #[test]
 fn the_manual_restores_the_former_preset() {
-    let manual = include_str!("../../../docs/upgrading.md");
-    let (_, section) = manual.split_once("## From 20e958d2").unwrap();
+    let manual = include_str!("../../../CHANGELOG.md");
+    let (_, section) = manual.split_once("## 0.1.5").unwrap();
     let row = section
         .lines()
         .find(|row| row.contains("preset `systems/cassandra`"))

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Speaks with a cluster by gRPC reflection alone, once with `buf curl` and once with Python's grpcio, without a .proto
 # file or generated code, and compares what was said with transcript-buf.txt and transcript-python.txt.
-# `UPDATE=1` writes these two anew; docs/guide/by-hand.md links to the first. TIDEMARK names a program that is built already.
+# `UPDATE=1` writes these two anew; docs/guide/clients.md links to the first. TIDEMARK names a program that is built already.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 

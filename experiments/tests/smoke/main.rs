@@ -78,7 +78,7 @@ fn a_node_is_killed_and_restarted() {
     }
 }
 
-/// If this fails, the cluster of the README's second example does not work.
+/// If this fails, the cluster of the README's example with grpcurl does not work.
 #[test]
 fn a_cluster_returns_what_was_put_at_another_node() {
     let quorums = "--set replication.r=2 --set replication.w=2 --set replication.timeout=5s";

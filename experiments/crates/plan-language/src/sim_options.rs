@@ -86,7 +86,7 @@ pub enum TcpLinks {
 }
 
 impl SimOptions {
-    /// The service time of a plan that names none. `results/benchmarks.md` says how it was measured.
+    /// The service time of a plan that names none. `docs/benchmarks.md` says how it was measured.
     pub const DEFAULT_SERVICE: Delay = Delay::Fixed(Span(Duration::from_micros(50)));
 
     /// True unless the plan turns off service times, which are the times that a simulated node needs to handle messages.
