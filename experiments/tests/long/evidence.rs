@@ -380,7 +380,9 @@ fn verdict(place: &TempDir) -> Value {
 
 #[track_caller]
 fn has(place: &TempDir, arguments: &str, code: i32, words: &str) {
-    let said = says(place, &format!("{arguments} --verbose"), code);
+    let has_no_details = arguments.starts_with("fuzz") || arguments.starts_with("predict");
+    let verbose = if has_no_details { "" } else { " --verbose" };
+    let said = says(place, &format!("{arguments}{verbose}"), code);
     assert!(
         Vec::from_iter(said.split_whitespace())
             .join(" ")
