@@ -7,7 +7,7 @@ pub use crate::metric::causes::{CauseRow, Causes, CureRow};
 pub use crate::metric::convergence::LAST_READS;
 pub use crate::metric::exposure::FaultFigures;
 pub use crate::metric::failures::FailureRow;
-pub use crate::metric::freshness::{Arrivals, Freshness, TVisibility, ZERO_AGE_MS};
+pub use crate::metric::freshness::{Arrivals, Freshness, PROBABILITIES, TVisibility, ZERO_AGE_MS};
 pub use crate::metric::gaps::GapFigures;
 pub use crate::metric::latency::LatencyCurve;
 pub use crate::metric::lifecycle::LossEpisode;

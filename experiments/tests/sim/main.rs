@@ -23,6 +23,7 @@ mod plotted_numbers;
 mod promise_histories;
 mod read_adaptation;
 mod repair_stories;
+mod reports;
 mod role_faults;
 mod scopes;
 mod scripts;

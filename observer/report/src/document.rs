@@ -49,7 +49,7 @@ pub(crate) enum Block<'a> {
     },
     /// A shell command that the reader can copy.
     Command(String),
-    /// A plot. The terminal leaves it out.
+    /// A plot of a sweep, with links to its files. The terminal leaves it out.
     Plot(&'a Plot),
     /// The unplanned incidents of a run, and its checks (*claims*) that failed or could not be decided.
     Problems(&'a Verdict),

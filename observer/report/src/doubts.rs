@@ -122,7 +122,7 @@ pub(crate) fn legend<'a>(
     marked: impl IntoIterator<Item = (&'a FigureDefinition<'a>, &'a Doubt)>,
 ) -> Vec<String> {
     let marked = Vec::from_iter(marked);
-    let sentence = |(bias, words): (Bias, &str)| {
+    let sentence = |bias: Bias| {
         let mut alike = marked.iter().filter(|(_, doubt)| doubt.bias == bias);
         let (figure, doubt) = alike.next()?;
         let link = if alike.all(|(other, _)| other.subject() == figure.subject()) {
@@ -130,15 +130,10 @@ pub(crate) fn legend<'a>(
         } else {
             format!("; for {},", figure.about())
         };
-        let (sign, cause) = (bias.sign(), &doubt.cause);
+        let (sign, words, cause) = (bias.sign(), bias.meaning(), &doubt.cause);
         Some(format!("{sign} marks {words}{link} {cause}."))
     };
-    let signs = [
-        (Bias::TooLow, "a lower bound"),
-        (Bias::TooHigh, "an upper bound"),
-        (Bias::EitherWay, "a value that may be too low or too high"),
-    ];
-    signs.into_iter().filter_map(sentence).collect()
+    Bias::ALL.into_iter().filter_map(sentence).collect()
 }
 
 /// The doubt about a `measured` figure, and whether it is large enough to show. `None` if the figure has no value, or lacks nothing.

@@ -2,10 +2,8 @@
 
 use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_metrics::sweep::SweepFigures;
-use tidemark_metrics::sweep::doubt::{Doubt, with_sign};
 use tidemark_metrics::sweep::shown::ShownFigures;
-use tidemark_stats::rate::DistributionSummary;
-use tidemark_stats::words::{milliseconds, percent};
+use tidemark_stats::words::percent;
 use tidemark_verdict::Chance;
 
 /// The share of operations that failed, given the share that succeeded. `None` if it is below 1%, and so too small to distort a p99.
@@ -38,14 +36,6 @@ pub(crate) fn failures_beside(
         Some(_) => format!("({} failed overall)", percent(failed)),
         None => format!("({} failed)", percent(failed)),
     }
-}
-
-/// Formats the median and the p99 of a latency. `doubt` takes the name of a statistic, such as `p50`.
-pub(crate) fn median_and_p99<'a>(
-    ms: &DistributionSummary,
-    doubt: impl Fn(&str) -> Option<&'a Doubt>,
-) -> [String; 2] {
-    [("p50", ms.p50), ("p99", ms.p99)].map(|(name, ms)| with_sign(doubt(name), milliseconds(ms)))
 }
 
 /// Returns the sentences that explain the latencies in a table of these cells and the `shown` figures, for its legend.

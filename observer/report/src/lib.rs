@@ -35,4 +35,5 @@ mod testing;
 mod theory;
 pub mod timeline;
 pub mod uncertainty;
+mod values;
 pub mod wrapping;

@@ -9,7 +9,7 @@ mod upkeep;
 
 use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::measured::{Figures, LEFT_OUT};
-use tidemark_metrics::metric::multi_key::{FRACTURED, NON_SNAPSHOT};
+use tidemark_metrics::metric::multi_key::{FRACTURED, NON_SNAPSHOT, PARTIAL};
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_metrics::sweep::doubt::{Doubts, with_sign};
 
@@ -87,6 +87,10 @@ impl Topic {
             Self::StaleReads => "stale",
             Self::LostWrites => LOST_WRITES,
             Self::CrashDetection => "time_to_detect_p50_ms",
+            Self::Siblings => "siblings",
+            Self::Hints => "hints_kept",
+            Self::FalseAlarms => "false_positives_per_minute",
+            Self::PartialSuccesses => PARTIAL,
             Self::FracturedReads => FRACTURED,
             Self::NonSnapshotReads => NON_SNAPSHOT,
             _ => return None,
@@ -125,7 +129,7 @@ pub(crate) fn main_figures_of_run(
 ) -> Vec<MainFigure> {
     let mut rows = Vec::new();
     if is_closed_loop {
-        rows.extend(service::throughput(figures));
+        rows.extend(service::throughput(figures, doubts));
     }
     rows.extend(main_figures(figures, doubts));
     rows
@@ -141,7 +145,7 @@ pub(crate) fn main_figures(figures: &Figures, doubts: &Doubts) -> Vec<MainFigure
     rows.extend(multi_key::anomalies(figures));
     rows.extend(service::stale_reads(figures));
     rows.extend(service::t_staleness(figures, doubts));
-    rows.extend(service::t_visibility(figures));
+    rows.extend(service::t_visibility(figures, doubts));
     rows.extend(service::time_to_catch_up(figures));
     // A measurement of a running store never looks at what the replicas hold, so lost writes and convergence would always be unknown.
     let sees_replicas = figures.run.backend != RUNNING;

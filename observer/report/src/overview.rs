@@ -4,6 +4,7 @@ use crate::document::{Block, Document, Tone};
 use crate::findings;
 use crate::main_figures::main_figures_of_run;
 use crate::setup::Setup;
+use crate::values::RunValues;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::sweep::doubt::Doubts;
@@ -38,6 +39,13 @@ pub(crate) struct Additions<'a> {
 }
 
 impl<'a> RunOverview<'a> {
+    pub(crate) const fn values(self) -> RunValues<'a> {
+        RunValues {
+            figures: self.figures,
+            doubts: self.doubts,
+        }
+    }
+
     /// Lays out the opening of the report. The doubts about the figures come before them.
     pub(crate) fn document(self, additions: Additions<'a>) -> Document<'a> {
         let mut problems = Document::from_iter([Block::Problems(self.verdict)]);

@@ -3,6 +3,7 @@
 pub(crate) mod chapters;
 mod grid;
 
+use crate::doubts;
 use crate::table::Table;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_metrics::sweep::RunSummary;
+use tidemark_metrics::sweep::doubt::{Doubt, with_sign};
 use tidemark_metrics::sweep::words::{bounds, seeds, value};
 use tidemark_stats::words::{count, counted};
 
@@ -80,6 +82,7 @@ pub struct CountedEstimate {
     pub estimate: Estimate,
     /// The numerator of a share, such as the number of stale reads; `None` for other figures.
     pub hits: Option<u64>,
+    doubt: Option<Doubt>,
 }
 
 /// What the authors of a system claimed, and what runs say about it.
@@ -204,7 +207,12 @@ impl CountedEstimate {
                 .map(|(share, of)| (share.unwrap_or(0.0) * of as f64).round() as u64)
                 .sum()
         });
-        Self { estimate, hits }
+        let doubt = doubts::of_cell(std::slice::from_ref(&estimate), runs).remove(&estimate.metric);
+        Self {
+            estimate,
+            hits,
+            doubt,
+        }
     }
 
     /// Formats the counts that the figure is based on: "12 of 4,480" for a share, or "of 4,480" for a percentile of 4,480 observations.
@@ -218,11 +226,20 @@ impl CountedEstimate {
     }
 
     pub(crate) fn value(&self) -> String {
-        value(&self.estimate)
+        self.signed(value(&self.estimate))
+    }
+
+    /// The value as a table shows it, without its interval.
+    fn brief(&self) -> String {
+        self.signed(self.width_mark().to_owned() + &value(&self.estimate))
+    }
+
+    fn signed(&self, value: String) -> String {
+        with_sign(self.doubt.as_ref(), value)
     }
 
     /// What goes before a latency in the matrix: a tilde if its interval is too wide to compare it with others, and otherwise nothing.
-    fn doubt_mark(&self) -> &'static str {
+    fn width_mark(&self) -> &'static str {
         let ends = self.estimate.low.zip(self.estimate.high);
         let is_wide = ends.is_some_and(|(low, high)| high > MAX_INTERVAL_RATIO * low);
         if is_wide && self.hits.is_none() {
@@ -307,7 +324,7 @@ mod tests {
                 runs: 5,
                 count: 2230,
             };
-            CountedEstimate::new(estimate, &BTreeMap::new()).doubt_mark()
+            CountedEstimate::new(estimate, &BTreeMap::new()).width_mark()
         };
         assert_eq!(mark("latency_put_ok_p99_ms", 14.6, 272.0), "~");
         assert_eq!(mark("latency_put_ok_p99_ms", 36.5, 75.9), "");

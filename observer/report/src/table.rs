@@ -49,6 +49,8 @@ pub(crate) struct Cell {
     pub(crate) remark: String,
     /// Where the text leads in HTML and Markdown.
     pub(crate) link: Option<String>,
+    /// Where the text leads on a page, without looking like a link. Markdown leaves this out.
+    pub(crate) quiet_link: Option<String>,
 }
 
 /// Makes a table from column headers and rows.

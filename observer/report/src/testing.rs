@@ -10,6 +10,7 @@ use crate::{claims, pages, plot, summary};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::sweep::SweepFigures;
+use tidemark_metrics::sweep::doubt::Doubts;
 
 pub(crate) fn page(
     figures: &Figures,
@@ -17,11 +18,22 @@ pub(crate) fn page(
     traces: &[StaleReadTrace],
     manifest: &Manifest,
 ) -> String {
+    let doubts = crate::doubts::of_figures(figures, "");
+    page_with_doubts(figures, question, traces, manifest, &doubts)
+}
+
+pub(crate) fn page_with_doubts(
+    figures: &Figures,
+    question: &str,
+    traces: &[StaleReadTrace],
+    manifest: &Manifest,
+    doubts: &Doubts,
+) -> String {
     let overview = RunOverview {
         question,
         setup: &Setup::of_figures(figures),
         figures,
-        doubts: &crate::doubts::of_figures(figures, ""),
+        doubts,
         verdict: &claims::of_figures(figures),
         notes: &[],
         manifest,

@@ -6,13 +6,17 @@ use crate::uncertainty::{INTERVAL, interval, value_of_runs};
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict, WITHOUT_CAUSE};
+use tidemark_metrics::sweep::doubt::{Doubt, with_sign};
 use tidemark_metrics::sweep::words::{value, verdict_of};
 use tidemark_stats::words::{counted, none};
 
+/// Finds the doubt about the value that an oracle is compared with.
+type DoubtLookup<'a> = &'a dyn Fn(&Oracle) -> Option<&'a Doubt>;
+
 /// The report's chapter on the oracles, which are the values that theory predicts. Empty without oracles.
-pub(crate) fn chapter(checked: &[OracleResult]) -> Document<'static> {
+pub(crate) fn chapter(checked: &[OracleResult], doubt_of: DoubtLookup<'_>) -> Document<'static> {
     let mut document = Document::default();
-    if let Some(table) = table(checked.iter()) {
+    if let Some(table) = table(checked.iter(), doubt_of) {
         document.add(Block::Table(table));
         document.say(Tone::Note, [RULES]);
     }
@@ -21,7 +25,11 @@ pub(crate) fn chapter(checked: &[OracleResult]) -> Document<'static> {
 
 /// Builds the section of a summary that compares theoretical predictions with measurements. If they are more than `most_rows`, it has only
 /// those that were not confirmed. It is empty if there are no predictions.
-pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'static> {
+pub(crate) fn section(
+    checked: &[OracleResult],
+    most_rows: usize,
+    doubt_of: DoubtLookup<'_>,
+) -> Document<'static> {
     let oracles = Vec::from_iter(checked.iter().filter(|result| !result.oracle.goal));
     let total = oracles.len();
     let held = oracles
@@ -32,7 +40,7 @@ pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'s
     shown.retain(|result| total <= most_rows || result.verdict != Verdict::Holds);
 
     let mut document = Document::default();
-    if let Some(table) = table(shown.into_iter()) {
+    if let Some(table) = table(shown.into_iter(), doubt_of) {
         document.add(Block::Heading(HEADING.to_owned()));
         document.add(Block::Table(table));
     }
@@ -46,7 +54,10 @@ pub(crate) fn section(checked: &[OracleResult], most_rows: usize) -> Document<'s
 
 /// Builds the table that compares theoretical predictions with measurements, and highlights the predictions that are not confirmed. The
 /// user's goals in `checked` are left out.
-fn table<'a>(checked: impl Iterator<Item = &'a OracleResult>) -> Option<Table> {
+fn table<'a>(
+    checked: impl Iterator<Item = &'a OracleResult>,
+    doubt_of: DoubtLookup<'_>,
+) -> Option<Table> {
     let mut groups: Vec<(String, Vec<Row>)> = Vec::new();
     for one in checked.filter(|one| !one.oracle.goal) {
         // The cells of a sweep stand below their figure. A single run has no cells, so its rows are named after the figures.
@@ -56,7 +67,7 @@ fn table<'a>(checked: impl Iterator<Item = &'a OracleResult>) -> Option<Table> {
         };
         let values = [
             prediction(one),
-            value_of_runs(&one.measured),
+            with_sign(doubt_of(&one.oracle), value_of_runs(&one.measured)),
             interval(&one.measured).unwrap_or_else(none),
             verdict_of(one),
         ];

@@ -138,7 +138,7 @@ pub struct Arrivals {
 pub const ZERO_AGE_MS: f64 = 0.1;
 
 /// The probabilities at which t-visibility is reported, each with its word in the name of a figure.
-pub(super) const PROBABILITIES: [(f64, &str); 4] =
+pub const PROBABILITIES: [(f64, &str); 4] =
     [(0.5, "p50"), (0.9, "p90"), (0.99, "p99"), (0.999, "p999")];
 
 #[derive(Default)]

@@ -75,6 +75,18 @@ impl Doubt {
 }
 
 impl Bias {
+    pub const ALL: [Self; 3] = [Self::TooLow, Self::TooHigh, Self::EitherWay];
+
+    /// What a value with this sign is.
+    #[must_use]
+    pub const fn meaning(self) -> &'static str {
+        match self {
+            Self::TooLow => "a lower bound",
+            Self::TooHigh => "an upper bound",
+            Self::EitherWay => "a value that may be too low or too high",
+        }
+    }
+
     /// The name in a CSV file.
     #[must_use]
     pub const fn name(self) -> &'static str {

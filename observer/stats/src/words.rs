@@ -1,6 +1,6 @@
 //! Formats figures for people, in the same way for reports, plots and the terminal.
 
-use crate::rate::{DistributionSummary, Rate};
+use crate::rate::Rate;
 use tidemark_core::event::OperationKind;
 
 /// Formats a count with thousands separators.
@@ -92,26 +92,6 @@ pub fn number(value: f64) -> String {
         v if v >= 0.0995 => trimmed(v, 2),
         v => trimmed(v, 3),
     }
-}
-
-/// Formats the median and the 99th percentile of times in milliseconds.
-#[must_use]
-pub fn spread_ms(spread: Option<&DistributionSummary>) -> String {
-    spread.map_or_else(none, |summary| {
-        format!(
-            "{} / {}",
-            milliseconds(summary.p50),
-            milliseconds(summary.p99)
-        )
-    })
-}
-
-/// Formats the median and the maximum of a distribution.
-#[must_use]
-pub fn spread(spread: Option<&DistributionSummary>) -> String {
-    spread.map_or_else(none, |summary| {
-        format!("{} / {}", number(summary.p50), number(summary.max))
-    })
 }
 
 /// The plural noun for operations of this kind.

@@ -4,6 +4,7 @@ pub mod analysis;
 mod cluster;
 mod completeness;
 mod deaths;
+mod examples;
 mod history_writer;
 pub mod lean;
 mod newest;

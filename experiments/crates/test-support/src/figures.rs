@@ -366,6 +366,7 @@ fn values(phases: &[&Phase]) -> Vec<NamedValue> {
             5.2,
             [4.8, 9.9, 1_204.0, 9_871.0, 10_210.0],
         ),
+        spread("leg_s_mean_ms", 41_877, 5.0, [3.45, 11.5, 23.0, 34.5, 60.0]),
         share("fresh_by_reads_at_0ms", 1_422, 2_031),
         share("fresh_at_0ms", 13_550, 19_302),
     ]);

@@ -29,7 +29,10 @@ impl Render for Block<'_> {
                 Self::Group { class, body } => div class=(class) { (body) },
                 Self::Link { text, path } => p { a href=(path) { (text) } },
                 Self::Command(command) => pre { code { (command) } },
-                Self::Plot(plot) => (embedded(plot, plot.caption())),
+                Self::Plot(plot) => {
+                    (embedded(plot, plot.caption()))
+                    p.note.files { @for (label, path) in plot.files() { a href=(path) { (label) } " " } }
+                },
                 Self::Problems(verdict) => (verdict.opening()),
                 Self::Claims(verdict) => (verdict.markup()),
                 Self::Html { markup, .. } => (markup),

@@ -3,6 +3,7 @@
 use super::service::{interval, latency_row, share_row};
 use super::{MainFigure, Topic};
 use crate::causes;
+use crate::values::RunValues;
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::measured::{AnomalyFigures, Figures, LEFT_OUT};
 use tidemark_metrics::metric::multi_key::{FRACTURED, PARTIAL, READ_LATENCY, WRITE_LATENCY};
@@ -48,13 +49,14 @@ pub(super) fn latencies(figures: &Figures, doubts: &Doubts) -> impl Iterator<Ite
         ),
     ];
     kinds.into_iter().filter_map(|(kind, distribution, topic)| {
-        let ms = &figures.spread(&format!("{distribution}_mean_ms"))?;
+        let mean = format!("{distribution}_mean_ms");
         let mut all = figures
             .latency
             .iter()
             .filter(|all| all.kind == kind && all.outcome == Outcome::Ok);
-        let has_others = all.any(|all| figures.observations(&all.mean()) > ms.count);
-        has_others.then(|| latency_row(topic, distribution, ms, doubts))
+        let has_others =
+            all.any(|all| figures.observations(&all.mean()) > figures.observations(&mean));
+        latency_row(topic, &mean, RunValues { figures, doubts }).filter(|_| has_others)
     })
 }
 

@@ -2,18 +2,20 @@
 
 use super::{MainFigure, NONE, Topic};
 use crate::causes;
-use crate::latency::{self, notable_failures};
+use crate::latency::notable_failures;
+use crate::values::RunValues;
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::definition::FigureName;
-use tidemark_metrics::measured::Figures;
+use tidemark_metrics::measured::{Figures, PROBABILITIES};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_metrics::sweep::doubt::Doubts;
-use tidemark_stats::rate::{DistributionSummary, Rate};
+use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, level, milliseconds, number, percent, seconds};
 
 /// The row for the throughput. `None` if the run ended before its load began.
-pub(super) fn throughput(figures: &Figures) -> Option<MainFigure> {
+pub(super) fn throughput(figures: &Figures, doubts: &Doubts) -> Option<MainFigure> {
     let served = number(figures.number("served_load")?);
+    let served = RunValues { figures, doubts }.signed("served_load", served);
     let detail = "operations of the workload succeeded each second";
     Some(MainFigure::new(Topic::Throughput, served, detail))
 }
@@ -74,32 +76,27 @@ pub(super) fn stale_reads(figures: &Figures) -> Option<MainFigure> {
 
 /// The row for t-staleness: how long the writes that stale reads missed had been complete. `None` without stale reads.
 pub(super) fn t_staleness(figures: &Figures, doubts: &Doubts) -> Option<MainFigure> {
-    let age = &figures.spread("t_staleness_mean_ms")?;
-    let [p50, p99] = latency::median_and_p99(age, |statistic| {
-        doubts.get(&format!("t_staleness_{statistic}_ms"))
-    });
+    let [p50, p99] = RunValues { figures, doubts }.median_and_p99("t_staleness_mean_ms")?;
     let detail = format!("median age of the write that a stale read missed; {p99} at p99");
     Some(MainFigure::new(Topic::TStaleness, p50, detail))
 }
 
 /// The row for t-visibility: the time after a write from which a given share of reads sees it. Uses the highest share that was measured.
-pub(super) fn t_visibility(figures: &Figures) -> Option<MainFigure> {
+pub(super) fn t_visibility(figures: &Figures, doubts: &Doubts) -> Option<MainFigure> {
     // With faults, the time mixes phases that have nothing in common. Without stale reads, it is 0.
     if !figures.faults.is_empty() || figures.share("stale").count == 0 {
         return None;
     }
-    let mut levels = figures.freshness.t_visibility.iter().rev();
-    levels.find_map(|visibility| {
+    let levels = figures.freshness.t_visibility.iter().zip(PROBABILITIES);
+    levels.rev().find_map(|(visibility, (_, word))| {
         let ms = *visibility.from_reads_ms.known()?;
         let detail = format!(
             "from the end of a write until {} of reads see it",
             level(visibility.p)
         );
-        Some(MainFigure::new(
-            Topic::TVisibility,
-            milliseconds(ms),
-            detail,
-        ))
+        let name = format!("visible_by_reads_{word}_ms");
+        let value = RunValues { figures, doubts }.signed(&name, milliseconds(ms));
+        Some(MainFigure::new(Topic::TVisibility, value, detail))
     })
 }
 
@@ -143,7 +140,7 @@ pub(super) fn latencies(figures: &Figures, doubts: &Doubts) -> impl Iterator<Ite
             OperationKind::Delete => (Topic::DeleteLatency, figures.share("writes_available")),
         };
         let stem = row.stem();
-        let mut figure = latency_row(topic, &stem, &figures.spread(&row.mean())?, doubts);
+        let mut figure = latency_row(topic, &row.mean(), RunValues { figures, doubts })?;
         // A few failures matter too if they put a value in doubt, here or in the table of phases.
         let p99 = format!("{stem}_p99_ms");
         let is_in_doubt = doubts
@@ -158,17 +155,14 @@ pub(super) fn latencies(figures: &Figures, doubts: &Doubts) -> impl Iterator<Ite
     })
 }
 
-/// The row with the median and the p99 of the latency whose figures begin with `stem`.
-pub(super) fn latency_row(
-    topic: Topic,
-    stem: &str,
-    ms: &DistributionSummary,
-    doubts: &Doubts,
-) -> MainFigure {
-    let [p50, p99] = latency::median_and_p99(ms, |statistic| {
-        doubts.get(&format!("{stem}_{statistic}_ms"))
-    });
-    MainFigure::new(topic, p50, format!("at the median; {p99} at p99"))
+/// The row with the median and the p99 of the latency whose `mean` has this name. `None` if it has no values.
+pub(super) fn latency_row(topic: Topic, mean: &str, values: RunValues<'_>) -> Option<MainFigure> {
+    let [p50, p99] = values.median_and_p99(mean)?;
+    Some(MainFigure::new(
+        topic,
+        p50,
+        format!("at the median; {p99} at p99"),
+    ))
 }
 
 /// The row for reads that returned siblings. `None` if no read did.

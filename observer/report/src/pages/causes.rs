@@ -21,15 +21,18 @@ pub(super) fn section(figures: &Figures, traces: &[StaleReadTrace], manifest: &M
             }
             @if !traces.is_empty() {
                 p { "Each diagram shows one stale read with a common cause, and the newest write that it missed." }
-                p.note {
-                    "Each vertical line is a client or a node, and each arrow a message. Time runs downwards, in ms since the write began, and \
-                     is not to scale. A line is thick and blue while its node holds the write, or a hint with it. ✕ marks a lost message. \
-                     The command below a diagram tells the whole story of the read."
+                p.note { (HOW_TO_READ) " The command below a diagram tells the whole story of the read." }
+                div.scenes {
+                    @for trace in traces { figure { (captioned(trace)) pre { code { (manifest.why(trace.read.id)) } } } }
                 }
-                div.scenes { @for trace in traces { (story(trace, manifest)) } }
             }
         }
     }
+}
+
+/// The diagram of one stale read, with all that is needed to read it.
+pub(super) fn lone_diagram(trace: &StaleReadTrace) -> Markup {
+    html! { div.scenes { figure { (captioned(trace)) } p.note { (HOW_TO_READ) } } }
 }
 
 /// The table of causes, with a note on how they were found.
@@ -81,23 +84,23 @@ fn reason(cause: Cause, causes: &Causes) -> String {
     }
 }
 
-/// The message diagram of one stale read, with a caption and the command that explains the read.
-fn story(trace: &StaleReadTrace, manifest: &Manifest) -> Markup {
+/// The message diagram of one stale read, below its caption.
+fn captioned(trace: &StaleReadTrace) -> Markup {
     let StaleReadTrace {
         blame, read, write, ..
     } = trace;
     let age = read.invoked.saturating_sub(write.returned);
     let nodes = read.answered.iter().map(ToString::to_string);
     html! {
-        figure {
-            figcaption {
-                strong { "Stale because " (stale_read_cause(blame.cause)) }
-                @if let Some(fault) = &blame.fault { " (“" (fault) "”)" }
-                ". The read " (read.id) " got the key " (Key(&read.key)) " from " (nodes.collect::<Vec<_>>().join(", ")) ". It missed the write "
-                (write.id) ", which had completed " (milliseconds(age.as_secs_f64() * 1e3)) " earlier."
-            }
-            (diagram(trace))
-            pre { code { (manifest.why(read.id)) } }
+        figcaption {
+            strong { "Stale because " (stale_read_cause(blame.cause)) }
+            @if let Some(fault) = &blame.fault { " (“" (fault) "”)" }
+            ". The read " (read.id) " got the key " (Key(&read.key)) " from " (nodes.collect::<Vec<_>>().join(", ")) ". It missed the write "
+            (write.id) ", which had completed " (milliseconds(age.as_secs_f64() * 1e3)) " earlier."
         }
+        (diagram(trace))
     }
 }
+
+const HOW_TO_READ: &str = "Each vertical line is a client or a node, and each arrow a message. Time runs downwards, in ms since the write \
+    began, and is not to scale. A line is thick and blue while its node holds the write, or a hint with it. ✕ marks a lost message.";

@@ -2,10 +2,10 @@
 
 use super::anomaly_diagram::diagram;
 use super::plain;
-use super::section::{TIMES, spread_row};
-use super::tables::{marked, table, wordy};
+use super::tables::{distributions, marked, wordy};
 use crate::causes::anomaly_cause;
 use crate::explain::{describe_anomaly, describe_anomaly_cause};
+use crate::values::RunValues;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::definition::FigureDefinition;
@@ -15,27 +15,24 @@ use tidemark_metrics::metric::multi_key::{
     AVAILABILITY, FRACTURED, NON_SNAPSHOT, PARTIAL, READ_LATENCY, WRITE_LATENCY,
 };
 use tidemark_metrics::multi_key::ReadAnomaly;
-use tidemark_stats::words::{count, none, percent, rate};
+use tidemark_stats::words::{count, none, percent};
 
 /// The chapter on multi-key operations. It shows how often they succeeded or had anomalies, with examples, the same shares for each phase,
 /// and the latencies.
-pub(super) fn section(figures: &Figures) -> Markup {
+pub(super) fn section(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     if figures.multi_key.is_none() {
         return html! {};
     }
-    let distributions = [(READ_LATENCY, "reads"), (WRITE_LATENCY, "writes")].into_iter();
-    let latencies = distributions.filter_map(|(distribution, nouns)| {
-        let ms = &figures.spread(&format!("{distribution}_mean_ms"))?;
-        Some(spread_row(
-            format!("{nouns} that succeeded for all keys"),
-            ms,
-        ))
+    let latencies = [(READ_LATENCY, "reads"), (WRITE_LATENCY, "writes")].map(|(stem, nouns)| {
+        let label = format!("{nouns} that succeeded for all keys");
+        (label, format!("{stem}_mean_ms"))
     });
     html! {
-        (plain::table(figures, ReportSection::MultiKey))
+        (plain::table(values, ReportSection::MultiKey))
         p.note { "A read that failed for some keys is judged by the others, if there are at least two." }
-        @if figures.phases.len() + figures.windows.len() > 1 { (by_phase(figures)) }
-        (table(TIMES, latencies))
+        @if figures.phases.len() + figures.windows.len() > 1 { (by_phase(values)) }
+        (distributions(values, latencies))
     }
 }
 
@@ -85,14 +82,15 @@ pub(super) fn causes(figures: &Figures, anomaly: ReadAnomaly, manifest: &Manifes
     }
 }
 
-fn by_phase(figures: &Figures) -> Markup {
+fn by_phase(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let columns = [FRACTURED, NON_SNAPSHOT, AVAILABILITY, PARTIAL];
     let labels = columns
         .into_iter()
         .filter_map(FigureDefinition::named)
         .map(|figure| figure.about());
     let rows = figures.phases.iter().chain(&figures.windows).map(|phase| {
-        let shares = columns.map(|name| figures.rate(&phase.figure(name)).map_or_else(none, rate));
+        let shares = columns.map(|name| values.rate(&phase.figure(name)));
         (phase.fault, std::iter::once(phase.label()).chain(shares))
     });
     marked(std::iter::once("phase".to_owned()).chain(labels), rows)

@@ -1,7 +1,7 @@
 //! What a run saw of each node of another store from outside: how many requests it was sent, and how many it answered.
 
+use super::tables::with_legend;
 use crate::table::{Table, table};
-use crate::terms::with_linked_heads;
 use maud::{Markup, html};
 use tidemark_metrics::measured::{Figures, NodeRequests};
 use tidemark_stats::words::count;
@@ -11,7 +11,7 @@ pub(super) fn section(figures: &Figures) -> Markup {
     let nodes = figures.nodes_of_other_store();
     html! {
         @if !nodes.is_empty() {
-            (with_linked_heads(&requests(&nodes)))
+            (with_legend(&requests(&nodes)))
             p.note {
                 "Failed requests include those with an unknown outcome. The last column counts the successful requests that this node answered, \
                  even if they were meant for another node. That can happen with a client program, whose driver may choose the node itself."

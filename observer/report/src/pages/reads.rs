@@ -1,21 +1,20 @@
 //! The sections on what reads found: session guarantees, the fate of writes, and differences between replicas.
 
 use super::plain;
-use super::section::{TIMES, formatted_row, spread_rows};
-use super::tables::{table, wordy};
+use super::tables::{distributions, table, wordy};
 use crate::terms::linked;
+use crate::values::RunValues;
 use maud::{Markup, html};
-use tidemark_metrics::measured::{Figures, Guarantee};
+use tidemark_metrics::measured::Guarantee;
 use tidemark_metrics::metric::ReportSection;
-use tidemark_stats::words::{count, milliseconds, number, rate, spread, spread_ms};
+use tidemark_stats::words::{count, milliseconds};
 
 /// The table of violated session guarantees. Empty if no read could have violated one.
-pub(super) fn guarantees(figures: &Figures) -> Markup {
+pub(super) fn guarantees(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let was_testable = |guarantee: &&Guarantee| figures.observations(&guarantee.broken()) > 0;
     let testable = figures.guarantees.iter().filter(was_testable);
-    let rows: Vec<_> = testable
-        .map(|checked| guarantee(figures, checked))
-        .collect();
+    let rows: Vec<_> = testable.map(|checked| guarantee(values, checked)).collect();
     html! {
         @if !rows.is_empty() {
             (wordy([
@@ -41,9 +40,17 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
 }
 
 /// The table row of one session guarantee.
-fn guarantee(figures: &Figures, guarantee: &Guarantee) -> [String; 8] {
+fn guarantee(values: RunValues<'_>, guarantee: &Guarantee) -> [String; 8] {
+    let figures = values.figures;
     let name = &guarantee.name;
-    let broken = figures.share(&guarantee.broken());
+    let broken = guarantee.broken();
+    let cases = |name| {
+        format!(
+            "{} of {}",
+            values.count(name),
+            count(figures.observations(name))
+        )
+    };
     let sessions = format!("{name}_sessions_broken");
     let worst = guarantee.worst.first();
     let words = guarantee
@@ -51,29 +58,26 @@ fn guarantee(figures: &Figures, guarantee: &Guarantee) -> [String; 8] {
         .replace("_single_value", " (single-value check)");
     [
         words.replace('_', " "),
-        rate(&broken),
-        format!("{} of {}", count(broken.count), count(broken.of)),
-        spread_ms(figures.spread(&format!("{name}_t_mean_ms")).as_ref()),
-        spread(figures.spread(&format!("{name}_k_mean")).as_ref()),
-        format!(
-            "{} of {}",
-            count(figures.count(&sessions)),
-            count(figures.observations(&sessions))
-        ),
+        values.rate(&broken),
+        cases(&broken),
+        values.p50_p99(&format!("{name}_t_mean_ms")),
+        values.p50_max(&format!("{name}_k_mean")),
+        cases(&sessions),
         worst.map_or_else(String::new, |worst| {
             format!("{}: {} of {} reads", worst.session, worst.broken, worst.of)
         }),
-        list(figures.examples(&guarantee.broken())),
+        list(figures.examples(&broken)),
     ]
 }
 
 /// The section on write stability: whether and when acknowledged writes were returned by all later reads.
-pub(super) fn lifecycle(figures: &Figures) -> Markup {
+pub(super) fn lifecycle(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let writes = figures.observations("writes_stable");
     let vanished = figures.examples("writes_lost");
-    let latencies = spread_rows(
-        figures,
-        &[
+    let latencies = distributions(
+        values,
+        [
             (
                 "until no read missed a write any more",
                 "stable_latency_mean_ms",
@@ -88,36 +92,36 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
     let fates = [
         (
             "every read returned the write",
-            figures.count("writes_stable"),
+            values.count("writes_stable"),
         ),
         (
             "some reads missed it, but the last one did not",
-            figures.count("writes_stale"),
+            values.count("writes_stale"),
         ),
         (
             "the last read of its key missed it",
-            figures.count("writes_lost"),
+            values.count("writes_lost"),
         ),
         (
             "its key was not read again",
-            figures.count("writes_never_read"),
+            values.count("writes_never_read"),
         ),
-        ("all writes", writes),
+        ("all writes", count(writes)),
     ];
 
     html! {
         @if writes > 0 {
-            (table(["what later reads showed", "acknowledged writes"], fates.map(|(fate, number)| [fate.to_owned(), count(number)])))
+            (table(["what later reads showed", "acknowledged writes"], fates.map(|(fate, number)| [fate.to_owned(), number])))
             p {
                 @if let Some(lost) = figures.rate("lost_updates").filter(|lost| lost.count > 0) {
-                    " " (count(lost.count)) " of " (count(lost.of)) " updates were lost to a concurrent update: "
+                    " " (values.count("lost_updates")) " of " (count(lost.of)) " updates were lost to a concurrent update: "
                     (list(figures.examples("lost_updates"))) "."
                 }
                 @if figures.count("duplicates") > 0 { " " (count(figures.count("duplicates"))) " reads returned the same write as two siblings." }
             }
             @if !vanished.is_empty() { p.muted { "Examples of writes missing from the last read: " (list(vanished)) "." } }
-            @if !latencies.is_empty() {
-                (table(TIMES, latencies))
+            @if !latencies.0.is_empty() {
+                (latencies)
                 p.note {
                     "The times count from the moment at which a write completed. The inconsistency window is also the time until no read missed \
                      a write any more, but it covers only the writes that at least one read missed."
@@ -129,11 +133,12 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
 }
 
 /// The section on linearizability. Empty if every key had siblings, or no key was used.
-pub(super) fn atomicity(figures: &Figures) -> Markup {
+pub(super) fn atomicity(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let keys = figures.observations("keys_two_atomic");
     let keys_that_are = |share| {
-        (figures.number(share).unwrap_or_default() * figures.observations(share) as f64).round()
-            as u64
+        let keys = figures.number(share).unwrap_or_default() * figures.observations(share) as f64;
+        values.signed(share, count(keys.round() as u64))
     };
     let positive = figures.share("gamma_positive");
     let [with_siblings, unexplained, k_at_least, at_least, late] = [
@@ -147,17 +152,19 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
     html! {
         @if keys + unexplained > 0 {
             p {
-                (linked("Keys that were linearizable")) ": " (count(keys_that_are("keys_linearizable"))) " of " (count(keys + unexplained + with_siblings)) "."
+                (linked("Keys that were linearizable")) ": " (keys_that_are("keys_linearizable")) " of " (count(keys + unexplained + with_siblings)) "."
                 @if with_siblings > 0 {
                     " " (linked("Keys that cannot be judged, because they had siblings")) ": " (count(with_siblings)) "."
                 }
-                " Keys for which every read returned one of the two latest values: " (count(keys_that_are("keys_two_atomic"))) " of " (count(keys)) "."
+                " Keys for which every read returned one of the two latest values: " (keys_that_are("keys_two_atomic")) " of " (count(keys)) "."
             }
-            (table(TIMES, atomicity_rows(figures)))
+            (distributions(values, [
+                ("Γ, of the values with Γ above 0", "gamma_mean_ms"), ("Δ, of each key", "delta_mean_ms"), ("k, of each key", "k_atomicity_mean"),
+            ]))
             p.note {
                 "The table has three measures of how far keys were from linearizable. Γ (gamma) is how far the operations on a written value \
                  must be stretched in time to make them linearizable. It is above 0 for "
-                (rate(&positive)) @if !positive.is_thin() { " of " (count(positive.of)) } " values"
+                (values.rate("gamma_positive")) @if !positive.is_thin() { " of " (count(positive.of)) } " values"
                 @if let Some(worst) = figures.examples("gamma_positive").first() { ", and highest for the value " (worst) }
                 ". Δ (delta) is how much earlier the reads of a key would have to start to make the key linearizable. A key's k says that \
                  every read returned one of its k latest values, so k is 1 for a linearizable key."
@@ -177,28 +184,14 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
     }
 }
 
-/// The table rows for the distributions of Γ, Δ and k, as far as they are known.
-fn atomicity_rows(figures: &Figures) -> impl Iterator<Item = [String; 8]> {
-    let times = spread_rows(
-        figures,
-        &[
-            ("Γ, of the values with Γ above 0", "gamma_mean_ms"),
-            ("Δ, of each key", "delta_mean_ms"),
-        ],
-    );
-    let k_row = |k| formatted_row("k, of each key".to_owned(), &k, number);
-    times
-        .into_iter()
-        .chain(figures.spread("k_atomicity_mean").map(k_row))
-}
-
 /// The section on how often and how long replicas differed from each other.
-pub(super) fn divergence(figures: &Figures) -> Markup {
+pub(super) fn divergence(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let [content_open, order_open] =
         ["content_divergence_open", "order_divergence_open"].map(|name| figures.count(name));
-    let windows = spread_rows(
-        figures,
-        &[
+    let windows = distributions(
+        values,
+        [
             (
                 "time for which two replicas each lacked a write that the other had",
                 "content_divergence_mean_ms",
@@ -210,7 +203,7 @@ pub(super) fn divergence(figures: &Figures) -> Markup {
         ],
     );
     html! {
-        (plain::table(figures, ReportSection::Divergence))
+        (plain::table(values, ReportSection::Divergence))
         @if let Some(reason) = figures.missing("content_divergence_open") { p.muted { "Not known: " (reason) "." } }
         @if content_open + order_open > 0 {
             p {
@@ -218,7 +211,7 @@ pub(super) fn divergence(figures: &Figures) -> Markup {
                 (count(order_open)) " pairs had applied writes in opposite orders."
             }
         }
-        @if !windows.is_empty() { (table(TIMES, windows)) }
+        (windows)
     }
 }
 

@@ -71,6 +71,8 @@ mod tests {
 
     use crate::testing::page;
     use tidemark_metrics::measured::{Figures, MaybeMeasured};
+    use tidemark_metrics::sweep::RunSummary;
+    use tidemark_metrics::sweep::doubt::{Bias, Doubt};
     use tidemark_test_support::figures as sample;
 
     /// The text of a page's body, without tags.
@@ -239,6 +241,39 @@ mod tests {
             let label = crate::terms::linked(row.topic.label()).0;
             assert!(label.contains("class=\"term\""), "{label}");
         }
+    }
+
+    /// If this fails, some table shows a value that is in doubt as if it were certain.
+    #[test]
+    fn a_value_in_doubt_has_its_sign_in_every_table() {
+        let figures = sample::figures();
+        let doubt = Doubt {
+            bias: Bias::TooLow,
+            at_least: None,
+            reach: 1.0,
+            cause: "the run ended too early".to_owned(),
+            with_timeouts: None,
+        };
+        let run = RunSummary::of_run(&figures, "", 1.0).unwrap();
+        let names = run.measured_names();
+        let doubts = names.map(|name| (name.to_owned(), doubt.clone())).collect();
+        let page =
+            crate::testing::page_with_doubts(&figures, "", &[], &sample::manifest(), &doubts);
+        let (_, chapters) = page.split_once("id=\"stale-reads\"").unwrap();
+        let mut signed = 0;
+        for cell in chapters.split("<td>").skip(1) {
+            let (value, _) = cell.split_once("</td>").unwrap();
+            // Times and shares are figures. The exception is the span of a phase or a fault.
+            let is_figure = |part: &&str| part.ends_with("\u{a0}ms") || part.contains('%');
+            for part in value.split(" / ").filter(is_figure) {
+                let is_number = part.starts_with(|letter: char| letter.is_ascii_digit());
+                assert!(!is_number || part.contains(" to "), "{value:?} has no sign");
+                signed += usize::from(part.starts_with('≥'));
+            }
+        }
+        assert!(signed > 60, "{signed}");
+        assert!(text(&page).contains("; t-staleness; "));
+        assert!(text(&page).contains("The run ended too early."));
     }
 
     #[test]

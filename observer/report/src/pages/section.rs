@@ -1,41 +1,40 @@
 //! The bodies of most chapters of a run's report. `run/chapters.rs` gives them their titles and their order.
 
-use super::tables::{marked, table, wordy};
+use super::tables::{distributions, marked, table, wordy};
 use super::{figure, plain};
-use crate::doubts::in_phase;
 use crate::findings;
 use crate::plot::Plot;
 use crate::terms::linked;
+use crate::values::RunValues;
 use maud::{Markup, html};
+use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::Outcome;
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::definition::STATISTICS;
-use tidemark_metrics::measured::{Figures, LatencyCurve, MaybeMeasured, PhaseFigures, ZERO_AGE_MS};
+use tidemark_metrics::definition::{FigureDefinition, FigureName};
+use tidemark_metrics::measured::{
+    Arrivals, Figures, LatencyCurve, MaybeMeasured, PROBABILITIES, PhaseFigures, ZERO_AGE_MS,
+};
 use tidemark_metrics::metric::ReportSection;
-use tidemark_metrics::sweep::doubt::{Doubts, with_sign};
-use tidemark_stats::rate::{DistributionSummary, FEW, OneWayDelay};
+use tidemark_metrics::sweep::doubt::Doubts;
+use tidemark_stats::rate::{FEW, OneWayDelay};
 use tidemark_stats::words::{
-    self, count, kind, level, milliseconds, none, percent, rate, seconds, sentence, share, spread,
-    spread_ms,
+    self, count, kind, level, milliseconds, none, percent, rate, seconds, sentence,
 };
 
 /// The section on stale reads: a table by phase, and a plot over time.
-pub(super) fn staleness(figures: &Figures, doubts: &Doubts, plots: &[Plot]) -> Markup {
+pub(super) fn staleness(values: RunValues<'_>, plots: &[Plot]) -> Markup {
+    let figures = values.figures;
     let row = |phase: &PhaseFigures| {
         let stale = figures.share(&phase.figure("stale"));
         let cells = [
             phase.label(),
-            with_sign(in_phase(doubts, "stale", &phase.name), rate(&stale)),
+            values.rate(&phase.figure("stale")),
             count(stale.of),
-            spread_ms(
-                figures
-                    .spread(&phase.figure("t_staleness_mean_ms"))
-                    .as_ref(),
-            ),
-            spread(figures.spread(&phase.figure("k_staleness_mean")).as_ref()),
-            share(&figures.share(&phase.figure("siblings"))),
-            share(&figures.share(&phase.figure("stale_single_value"))),
-            count(figures.count(&phase.figure("concurrent_reads"))),
+            values.p50_p99(&phase.figure("t_staleness_mean_ms")),
+            values.p50_max(&phase.figure("k_staleness_mean")),
+            values.share(&phase.figure("siblings")),
+            values.share(&phase.figure("stale_single_value")),
+            values.count(&phase.figure("concurrent_reads")),
             count(stale.effective.round() as u64),
         ];
         (phase.fault, cells)
@@ -55,25 +54,26 @@ pub(super) fn staleness(figures: &Figures, doubts: &Doubts, plots: &[Plot]) -> M
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         details {
             summary { "How far the reads were behind" }
-            (plain::table(figures, ReportSection::Freshness))
+            (plain::table(values, ReportSection::Freshness))
         }
     }
 }
 
 /// The section on availability, by phase.
-pub(super) fn service(figures: &Figures, doubts: &Doubts, plots: &[Plot]) -> Markup {
+pub(super) fn service(values: RunValues<'_>, plots: &[Plot]) -> Markup {
+    let figures = values.figures;
     let row = |phase: &PhaseFigures| {
         let served = figures.share(&phase.figure("availability"));
         let unknown = figures.count(&phase.figure("unknown_outcomes"));
         let cells = [
             phase.label(),
-            with_sign(in_phase(doubts, "availability", &phase.name), rate(&served)),
+            values.rate(&phase.figure("availability")),
             count(served.of),
             count((served.of - served.count).saturating_sub(unknown)),
             count(unknown),
             span(phase.from_s, phase.until_s),
-            count_or_dash(figures, &phase.figure("operations_touched")),
-            count_or_dash(figures, &phase.figure("messages_touched")),
+            values.count(&phase.figure("operations_touched")),
+            values.count(&phase.figure("messages_touched")),
         ];
         (phase.fault, cells)
     };
@@ -84,29 +84,37 @@ pub(super) fn service(figures: &Figures, doubts: &Doubts, plots: &[Plot]) -> Mar
         ))
         p.note { "In the highlighted phases, a fault was active. Times count from the start of the run, as in the plan." }
         (figure(plots, "availability", "The share of reads and writes that succeeded, by phase."))
-        (plain::table(figures, ReportSection::Service))
+        (plain::table(values, ReportSection::Service))
     }
 }
 
 /// The section on how long writes take to become visible to reads (t-visibility).
-pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
+pub(super) fn freshness(values: RunValues<'_>, plots: &[Plot]) -> Markup {
+    let figures = values.figures;
     let selection = figures.selection.as_ref();
     if selection.is_some_and(|selection| !selection.includes("fresh_by_reads_at_0ms")) {
         return html! {};
     }
     let freshness = &figures.freshness;
     let arrivals = freshness.arrivals.known();
-    let known = |ms: &MaybeMeasured<f64>| describe(&ms.map(|ms| milliseconds(*ms)));
+    let time = |name: &str, ms: &MaybeMeasured<f64>| {
+        describe(&ms.map(|ms| values.signed(name, milliseconds(*ms))))
+    };
+    let by_arrivals = |arrivals: &Arrivals| values.signed("fresh_at_0ms", rate(&arrivals.at_zero));
     let zero = [
         "reads that see a write at once".to_owned(),
-        rate(&freshness.at_zero),
-        describe(&freshness.arrivals.map(|arrivals| rate(&arrivals.at_zero))),
+        values.signed("fresh_by_reads_at_0ms", rate(&freshness.at_zero)),
+        describe(&freshness.arrivals.map(by_arrivals)),
     ];
-    let rows = freshness.t_visibility.iter().map(|visibility| {
+    let levels = freshness.t_visibility.iter().zip(PROBABILITIES);
+    let rows = levels.map(|(visibility, (_, word))| {
         [
             format!("wait until {} of reads see it", level(visibility.p)),
-            known(&visibility.from_reads_ms),
-            known(&visibility.from_arrivals_ms),
+            time(
+                &format!("visible_by_reads_{word}_ms"),
+                &visibility.from_reads_ms,
+            ),
+            time(&format!("visible_{word}_ms"), &visibility.from_arrivals_ms),
         ]
     });
     html! {
@@ -125,33 +133,34 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
 }
 
 /// The section on latency, for the whole run and by phase.
-pub(super) fn latency(figures: &Figures, doubts: &Doubts, plots: &[Plot]) -> Markup {
-    let of_whole_run = (figures.latency.iter())
-        .filter_map(|kind| latency_row(figures, kind, &figures.whole, doubts));
-    let of_phases = Vec::from_iter(figures.latency.iter().flat_map(|kind| {
+pub(super) fn latency(values: RunValues<'_>, plots: &[Plot]) -> Markup {
+    let figures = values.figures;
+    let kinds = || figures.latency.iter();
+    let of_whole_run = kinds().map(|kind| (latency_label(kind), kind.mean()));
+    let of_phases = kinds().flat_map(|kind| {
         let phases = figures.phases.iter().chain(&figures.windows);
-        phases.filter_map(|phase| latency_row(figures, kind, phase, doubts))
-    }));
+        phases.map(move |phase| {
+            let label = format!("{} · {}", latency_label(kind), phase.label());
+            (label, phase.figure(&kind.mean()))
+        })
+    });
+    let of_phases = distributions(values, of_phases);
     html! {
         (figure(plots, "latency", "Latency percentiles. On the axis, 90, 99 and 99.9% are equally far apart."))
-        (table(TIMES, of_whole_run))
-        @if !of_phases.is_empty() {
+        (distributions(values, of_whole_run))
+        @if !of_phases.0.is_empty() {
             details {
                 summary { "Latency in each phase" }
-                (table(TIMES, of_phases))
+                (of_phases)
             }
         }
-        p.note {
-            "Latency counts from the moment at which an operation was due, so it includes any wait behind slow operations."
-            @if doubts.keys().any(|name| name.starts_with("latency_")) {
-                " ≥ marks a lower bound, and ≈ a value that may be too low or too high: some operations timed out, were still open or were never sent."
-            }
-        }
+        p.note { "Latency counts from the moment at which an operation was due, so it includes any wait behind slow operations." }
     }
 }
 
 /// The section on siblings and clocks.
-pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
+pub(super) fn versions(values: RunValues<'_>, plots: &[Plot]) -> Markup {
+    let figures = values.figures;
     let count_reads = |with_siblings: bool| {
         let counts = figures.siblings.iter();
         let counts = counts.filter(|count| (count.versions > 1) == with_siblings);
@@ -164,7 +173,7 @@ pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
         }
         (figure(plots, "siblings", "How many versions reads returned."))
         (figure(plots, "clock-distance", "The mean clock distance of reads over time. Faults are shaded."))
-        (plain::table(figures, ReportSection::Versions))
+        (plain::table(values, ReportSection::Versions))
     }
 }
 
@@ -197,30 +206,25 @@ pub(super) fn aftermath(figures: &Figures) -> Markup {
 }
 
 /// The section on repair: what each mechanism repaired and cost, and the replication lag.
-pub(super) fn repairs(figures: &Figures) -> Markup {
+pub(super) fn repairs(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let at_idle = figures
         .missing("repairs_at_idle")
-        .map_or_else(|| count_or_dash(figures, "repairs_at_idle"), str::to_owned);
-    let lag_rows = figures.replication_lags().zip(1..).map(|(lag, replica)| {
+        .map_or_else(|| values.count("repairs_at_idle"), str::to_owned);
+    let lag_rows = (1..).map_while(|replica| {
+        let lag = format!("replication_lag_{replica}_mean_ms");
+        let [mean, p50, p90, p99, _, max] = values.statistics(&lag)?;
         let reached = format!(
             "{} of {}",
-            count(lag.count),
+            count(figures.observations(&lag)),
             count(figures.count("replicated_writes"))
         );
-        let [_, _, mean, p50, p90, p99, _, max] = spread_row(String::new(), &lag);
-        [
-            words::counted(replica, "replicas"),
-            reached,
-            mean,
-            p50,
-            p90,
-            p99,
-            max,
-        ]
+        let replicas = words::counted(replica, "replicas");
+        Some([replicas, reached, mean, p50, p90, p99, max])
     });
     html! {
         @if figures.number("hints_kept").is_some() {
-            (table(["mechanism", "copies brought up to date", "messages sent", "bytes sent"], path_rows(figures)))
+            (table(["mechanism", "copies brought up to date", "messages sent", "bytes sent"], path_rows(values)))
             p.note {
                 (linked("Keys that anti-entropy compared one by one")) ": " (count(figures.count("sweep_keys_compared"))) ". Repair messages that were sent while all \
                  replicas were equal and no client was active, which should be none: " (at_idle) "."
@@ -235,7 +239,7 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
 }
 
 /// A table row for each repair mechanism: how often it repaired a replica, and its messages and bytes.
-fn path_rows(figures: &Figures) -> [[String; 4]; 4] {
+fn path_rows(values: RunValues<'_>) -> [[String; 4]; 4] {
     let paths = [
         ("read", "read repair"),
         ("hint", "hinted handoff"),
@@ -244,20 +248,24 @@ fn path_rows(figures: &Figures) -> [[String; 4]; 4] {
     ];
     paths.map(|(name, label)| {
         let [mended, messages, bytes] = ["mended", "messages", "bytes"]
-            .map(|what| count_or_dash(figures, &format!("{name}_repair_{what}")));
+            .map(|what| values.count(&format!("{name}_repair_{what}")));
         [label.to_owned(), mended, messages, bytes]
     })
 }
 
 /// The section on the availability of each side of a partition. Empty unless a partition splits the nodes into groups.
-pub(super) fn sides(figures: &Figures) -> Markup {
-    let rows = figures.sides.iter().map(|side| {
+pub(super) fn sides(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
+    let rows = figures.sides.iter().zip(1..).map(|(side, number)| {
+        let available = |when: &str, share| {
+            values.signed(&format!("side_{number}{when}_available"), rate(share))
+        };
         [
             format!("{} · {}", side.fault, side.nodes),
-            rate(&side.available),
+            available("", &side.available),
             side.expected.map_or_else(none, percent),
-            rate(&side.undetected),
-            rate(&side.detected),
+            available("_undetected", &side.undetected),
+            available("_detected", &side.detected),
             count(side.available.of),
         ]
     });
@@ -270,41 +278,37 @@ pub(super) fn sides(figures: &Figures) -> Markup {
                  this side. A node has noticed the split once it believes all nodes on the other sides to be down."
             }
             @if let Some(after) = figures.number("converged_after_partition_s") {
-                p { "All keys whose replicas differed when the partition ended had converged " (seconds(after)) " later." }
+                p { "All keys whose replicas differed when the partition ended had converged " (values.signed("converged_after_partition_s", seconds(after))) " later." }
             }
         }
     }
 }
 
 /// The section on how fast crashes were detected. Empty unless a failure detector is running.
-pub(super) fn detection(figures: &Figures) -> Markup {
-    let rows = figures.value("crashes_detected").map(|_| {
-        spread_rows(
-            figures,
-            &[
-                (
-                    "until the first node notices a crash",
-                    "time_to_detect_first_mean_ms",
-                ),
-                (
-                    "until a node notices it, over all nodes",
-                    "time_to_detect_mean_ms",
-                ),
-                (
-                    "until the last node notices it",
-                    "time_to_detect_all_mean_ms",
-                ),
-                (
-                    "until a ping of the crashed node first fails",
-                    "time_to_failed_probe_mean_ms",
-                ),
-                ("length of a false alarm", "false_positive_mean_ms"),
-            ],
-        )
-    });
+pub(super) fn detection(values: RunValues<'_>) -> Markup {
+    let times = [
+        (
+            "until the first node notices a crash",
+            "time_to_detect_first_mean_ms",
+        ),
+        (
+            "until a node notices it, over all nodes",
+            "time_to_detect_mean_ms",
+        ),
+        (
+            "until the last node notices it",
+            "time_to_detect_all_mean_ms",
+        ),
+        (
+            "until a ping of the crashed node first fails",
+            "time_to_failed_probe_mean_ms",
+        ),
+        ("length of a false alarm", "false_positive_mean_ms"),
+    ];
+    let times = distributions(values, times);
     html! {
-        @if let Some(rows) = rows {
-            (table(TIMES, rows))
+        @if !times.0.is_empty() {
+            (times)
             p.note {
                 "Times are measured from the crash. Nodes that already believed the crashed node to be down are left out. A \
                  running node counts as up even if it is cut off, so believing it to be down is a false alarm."
@@ -345,11 +349,12 @@ pub(super) fn faults(figures: &Figures) -> Markup {
 }
 
 /// The section on one-way message delays: the W, A, R and S legs of quorum operations.
-pub(super) fn legs(figures: &Figures) -> Markup {
+pub(super) fn legs(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     html! {
         @match &figures.legs {
             MaybeMeasured::Known(legs) => {
-                (table(TIMES, legs.iter().map(|leg| spread_row(leg_name(leg), &leg.ms))))
+                (distributions(values, legs.iter().map(|leg| (leg_name(leg), format!("leg_{}_mean_ms", leg.name.to_lowercase())))))
                 p.note { "Each time is one way, from one node to another. In brackets are the letter that predictions use for the delay, and the name of the message." }
             }
             MaybeMeasured::Missing(reason) => p.muted { "Not known: " (reason) "." },
@@ -370,10 +375,14 @@ fn leg_name(leg: &OneWayDelay) -> String {
 }
 
 /// The section on limitations: what the figures leave out, and how precise they are.
-pub(super) fn limits(figures: &Figures) -> Markup {
+pub(super) fn limits(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let run = &figures.run;
     html! {
         ul {
+            @for (cause, labels) in doubted_figures(values.doubts) {
+                li { "In doubt: " (Vec::from_iter(labels).join("; ")) ". " (sentence(cause)) }
+            }
             @for excluded in figures.excluded.iter().filter(|excluded| excluded.count > 0) {
                 li { "Left out: " (excluded.what) " (" (count(excluded.count)) ")." }
             }
@@ -390,6 +399,21 @@ pub(super) fn limits(figures: &Figures) -> Markup {
         }
         p.muted { "The history has " (count(run.events)) " events and " (count(run.operations)) " operations, including the writes that created the keys before the load began." }
     }
+}
+
+/// The labels of the figures in doubt, by the cause of that doubt. A distribution is named once, without its statistics.
+fn doubted_figures(doubts: &Doubts) -> BTreeMap<&str, BTreeSet<String>> {
+    let mut by_cause = BTreeMap::<&str, BTreeSet<String>>::new();
+    for (name, doubt) in doubts {
+        let Some(figure) = FigureDefinition::named(FigureName::parse(name).figure) else {
+            continue;
+        };
+        let label = figure.about();
+        let statistic = figure.statistic().map_or("", |statistic| statistic.label);
+        let label = label.trim_end_matches(statistic).trim_end().to_owned();
+        by_cause.entry(&doubt.cause).or_default().insert(label);
+    }
+    by_cause
 }
 
 /// The command that reproduces the run, and the version that ran it.
@@ -413,51 +437,10 @@ fn span(from_s: f64, until_s: f64) -> String {
     format!("{} to {}", seconds(from_s), seconds(until_s))
 }
 
-/// The table row of one kind of operation and outcome in a phase; `None` if there were no such operations.
-fn latency_row(
-    figures: &Figures,
-    of: &LatencyCurve,
-    phase: &PhaseFigures,
-    doubts: &Doubts,
-) -> Option<[String; 8]> {
-    let mut name = format!("{} {}", kind(of.kind), outcome(of.outcome));
-    if *phase != figures.whole {
-        name += &format!(" · {}", phase.label());
-    }
-    let mut cells = spread_row(name, &figures.spread(&phase.figure(&of.mean()))?);
-    for (cell, statistic) in cells[2..].iter_mut().zip(STATISTICS) {
-        let metric = format!("{}_{}_ms", of.stem(), statistic.name);
-        *cell = with_sign(in_phase(doubts, &metric, &phase.name), cell.clone());
-    }
-    Some(cells)
+/// Names a kind of operation and its outcome, such as "reads that failed".
+fn latency_label(of: &LatencyCurve) -> String {
+    format!("{} {}", kind(of.kind), outcome(of.outcome))
 }
-
-/// A table row that summarizes a distribution of milliseconds, with the columns of [`TIMES`].
-pub(super) fn spread_row(name: String, ms: &DistributionSummary) -> [String; 8] {
-    formatted_row(name, ms, milliseconds)
-}
-
-/// A row under the heads [`TIMES`] for each distribution of times that has values. Each is given by a label and the name of its mean.
-pub(super) fn spread_rows(figures: &Figures, named: &[(&str, &str)]) -> Vec<[String; 8]> {
-    let rows = named
-        .iter()
-        .filter_map(|(label, mean)| Some(spread_row((*label).to_owned(), &figures.spread(mean)?)));
-    rows.collect()
-}
-
-/// Like [`spread_row`], but `format` writes each value.
-pub(super) fn formatted_row(
-    name: String,
-    of: &DistributionSummary,
-    format: fn(f64) -> String,
-) -> [String; 8] {
-    let [mean, p50, p90, p99, p999, max] =
-        [of.mean, of.p50, of.p90, of.p99, of.p999, of.max].map(format);
-    [name, count(of.count), mean, p50, p90, p99, p999, max]
-}
-
-/// The columns of [`spread_row`].
-pub(super) const TIMES: [&str; 8] = ["", "count", "mean", "p50", "p90", "p99", "p99.9", "max"];
 
 fn outcome(outcome: Outcome) -> &'static str {
     match outcome {
@@ -465,13 +448,6 @@ fn outcome(outcome: Outcome) -> &'static str {
         Outcome::Failed => "that failed",
         Outcome::Unknown => "with an unknown outcome",
     }
-}
-
-/// Formats a figure that is a count, or a dash if it was not measured.
-fn count_or_dash(figures: &Figures, name: &str) -> String {
-    figures
-        .number(name)
-        .map_or_else(none, |number| count(number as u64))
 }
 
 /// Formats a count, or a dash if it was not measured.

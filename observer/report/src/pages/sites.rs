@@ -1,28 +1,27 @@
 //! The figures of each site, and how long writes took to become visible in other sites.
 
-use crate::latency::median_and_p99;
-use crate::table::{Table, table};
-use crate::terms::with_linked_heads;
+use super::tables::table;
+use crate::values::RunValues;
 use maud::{Markup, html};
 use tidemark_metrics::definition::{DURING, IN};
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::metric::remote_visible::{NEVER_VISIBLE, SPREAD, is_never};
-use tidemark_metrics::sweep::doubt::{Doubts, with_sign};
-use tidemark_stats::words::{count, milliseconds, none, rate, share};
+use tidemark_stats::words::{count, milliseconds, none};
 
 /// The section with the figures of each site. Empty unless the run has several sites.
-pub(super) fn section(figures: &Figures, doubts: &Doubts) -> Markup {
+pub(super) fn section(values: RunValues<'_>) -> Markup {
+    let figures = values.figures;
     let sites = names(figures);
     let faults = figures.phases.iter().filter(|phase| phase.fault);
     html! {
         @if !sites.is_empty() {
-            (with_linked_heads(&of_phase(figures, doubts, &sites, None)))
+            (of_phase(values, &sites, None))
             @for phase in faults.take(MAX_PHASES) {
                 h4 { "During “" (phase.name) "”" }
-                (with_linked_heads(&of_phase(figures, doubts, &sites, Some(&phase.name))))
+                (of_phase(values, &sites, Some(&phase.name)))
             }
             p.note { "An operation belongs to the site and the group of its client, whichever node it asked. The last two columns are the latencies of the reads and the writes that succeeded." }
-            @if let Some(sentence) = remote(figures) {
+            @if let Some(sentence) = remote(values) {
                 p { (sentence) }
                 p.note {
                     "The time counts from a write's acknowledgement until the first replica in another site holds that write or a newer one. \
@@ -40,50 +39,32 @@ pub(crate) fn names(figures: &Figures) -> Vec<&str> {
 }
 
 /// A table with a row for each site, over the given phase or, if `phase` is `None`, over the whole run.
-pub(crate) fn of_phase(
-    figures: &Figures,
-    doubts: &Doubts,
-    sites: &[&str],
-    phase: Option<&str>,
-) -> Table {
+fn of_phase(values: RunValues<'_>, sites: &[&str], phase: Option<&str>) -> Markup {
     let phase = phase.map_or_else(String::new, |phase| format!("{DURING}{phase}"));
     let rows = sites.iter().map(|site| {
         let [served, stale, gets, puts] = VALUES.map(|name| format!("{name}{IN}{site}{phase}"));
-        let times = |name: &str| match figures.spread(name) {
-            Some(ms) => {
-                let doubt = |statistic: &str| doubts.get(&name.replacen("mean", statistic, 1));
-                median_and_p99(&ms, doubt).join(" / ")
-            }
-            None => none(),
-        };
+        let reads = values.figures.rate(&stale);
         [
             (*site).to_owned(),
-            with_sign(
-                doubts.get(&served),
-                figures.rate(&served).map_or_else(none, share),
-            ),
-            figures
-                .rate(&stale)
-                .map_or_else(none, |stale| count(stale.of)),
-            with_sign(
-                doubts.get(&stale),
-                figures.rate(&stale).map_or_else(none, rate),
-            ),
-            times(&gets),
-            times(&puts),
+            values.share(&served),
+            reads.map_or_else(none, |stale| count(stale.of)),
+            values.rate(&stale),
+            values.p50_p99(&gets),
+            values.p50_p99(&puts),
         ]
     });
     table(HEADS, rows)
 }
 
 /// Says how long writes took to become visible in other sites; `None` if that is not known.
-pub(crate) fn remote(figures: &Figures) -> Option<String> {
+pub(crate) fn remote(values: RunValues<'_>) -> Option<String> {
+    let figures = values.figures;
     let spread = figures.spread(SPREAD)?;
-    let [p50, p99] = [spread.p50, spread.p99].map(|ms| {
+    let [p50, p99] = [("p50", spread.p50), ("p99", spread.p99)].map(|(statistic, ms)| {
         if is_never(ms) {
             "never".to_owned()
         } else {
-            milliseconds(ms)
+            values.signed(&format!("remote_visible_{statistic}_ms"), milliseconds(ms))
         }
     });
     let never = figures.rate(NEVER_VISIBLE).filter(|never| never.count > 0);

@@ -1,7 +1,7 @@
 //! The report of a sweep, as one self-contained HTML page or as Markdown.
 
-use super::{contents, document_with, section};
-use crate::document::{Block, Chapter, Document, Tone, embedded};
+use super::{causes, contents, document_with, section};
+use crate::document::{Block, Chapter, Document, Tone};
 use crate::plot::Plot;
 use crate::sweep::{SweepOverview, chapters};
 use maud::{PreEscaped, Render as _, html};
@@ -15,7 +15,12 @@ pub fn sweep_page(sweep: SweepOverview<'_>, plots: &[Plot]) -> String {
     let figures = &ShownFigures::new(sweep.figures, &sweep.preface.doubts);
     let manifest = sweep.manifest;
     let facts = &figures.facts;
-    let chapters = chapters::all(figures, sweep, plots.get(1..).unwrap_or_default());
+    let chapters = chapters::all(
+        figures,
+        sweep,
+        plots.get(1..).unwrap_or_default(),
+        causes::lone_diagram,
+    );
     let first_title = chapters.first().map(|chapter| chapter.title);
     let bodies = chapters
         .iter()
@@ -31,9 +36,12 @@ pub fn sweep_page(sweep: SweepOverview<'_>, plots: &[Plot]) -> String {
             }
         }
         // Notebooks show a report up to the end of its first section.
-        section.verdict.sweep { (sweep.opening(figures)) }
+        section.verdict.sweep {
+            (sweep.opening(figures))
+            p.note { small { "Each value in a table of cells links to the causes in its cell." } }
+        }
         @if let Some(first) = plots.first() {
-            div.tall[ChoiceTable::of(figures).is_some()] { (embedded(first, first.caption())) }
+            div.tall[ChoiceTable::of(figures).is_some()] { (Block::Plot(first)) }
         }
         (contents(bodies.chain([("Plan", section::plan(manifest))]), first_title))
     };
@@ -53,7 +61,12 @@ pub fn sweep_markdown(sweep: SweepOverview<'_>, plots: &[Plot]) -> String {
     opening.append(sweep.opening(figures));
     opening.append(plots.iter().take(1).map(Block::Plot).collect());
 
-    let chapters = chapters::all(figures, sweep, plots.get(1..).unwrap_or_default());
+    let chapters = chapters::all(
+        figures,
+        sweep,
+        plots.get(1..).unwrap_or_default(),
+        |_| html! {},
+    );
     let chapters = String::from_iter(chapters.iter().map(Chapter::markdown));
     format!(
         "# {}\n{}{chapters}",

@@ -25,7 +25,7 @@ pub(super) struct Chart {
     pub(super) panel_shape: PanelShape,
     /// The number of consecutive panels that belong together, and should stay in one row.
     pub(super) panels_per_group: Option<usize>,
-    pub(super) labelling: Labelling,
+    pub(super) labelled_points: LabelledPoints,
     /// True if faults are shaded in grey. Series have their own styles.
     pub(super) is_grey: bool,
 }
@@ -106,7 +106,7 @@ pub(super) enum PanelShape {
 
 /// Which points get their label.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Labelling {
+pub(super) enum LabelledPoints {
     /// Every point whose label fits. Where necessary, a line connects the label to its point.
     #[default]
     Every,

@@ -67,6 +67,8 @@ pub struct Plot {
     caption: String,
     chapter: ReportSection,
     csv: Option<String>,
+    /// The table of the sweep that has the numbers of a plot without `csv`.
+    shared_table: &'static str,
 }
 
 /// The part of a sweep's report in which a plot belongs.
@@ -92,6 +94,7 @@ impl Plot {
             caption,
             chapter: ReportSection::Results,
             csv: None,
+            shared_table: "summary.csv",
         }
     }
 
@@ -115,7 +118,26 @@ impl Plot {
         self.chapter
     }
 
-    /// The plot's data as CSV. Only a plot that the user has specified, in a plan or a command, has this data; any other returns `None`.
+    /// True if a plan describes the plot.
+    #[must_use]
+    pub fn is_planned(&self) -> bool {
+        self.paper.is_some()
+    }
+
+    /// The files of a sweep that hold this plot and its numbers, each with its label, and relative to the sweep's report.
+    pub(crate) fn files(&self) -> Vec<(&'static str, String)> {
+        let own = |extension| format!("plots/{}.{extension}", self.name);
+        let mut files = vec![("SVG", own("svg")), ("PNG", own("png"))];
+        files.extend(self.is_planned().then(|| ("PDF", own("pdf"))));
+        let numbers = match self.csv {
+            Some(_) => own("csv"),
+            None => self.shared_table.to_owned(),
+        };
+        files.push(("numbers", numbers));
+        files
+    }
+
+    /// The plot's data as CSV. `None` for a plot with a fixed layout, and for a distribution that nobody asked for.
     #[must_use]
     pub fn csv(&self) -> Option<&str> {
         self.csv.as_deref()
@@ -250,6 +272,7 @@ pub(crate) fn render_predicted(figures: &SweepFigures) -> Vec<Plot> {
         let chart = overlay::of_group(&title, &cells);
         plots.push(Plot {
             chapter: ReportSection::Prediction,
+            shared_table: OVERLAY_TABLE,
             ..Plot::new(&words.join("-"), &chart, overlay::GROUP_WIDTH)
         });
     }
@@ -281,6 +304,8 @@ pub fn missing_letters(plots: &[Plot]) -> Option<String> {
     ))
 }
 
+/// The table of a sweep that has the numbers of its predictions and their measurements.
+pub(crate) const OVERLAY_TABLE: &str = "overlay.csv";
 const CHOICES: &str = "choices";
 /// The width of most plots, in logical pixels.
 const WIDTH: u32 = 800;

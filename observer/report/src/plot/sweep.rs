@@ -214,6 +214,8 @@ fn for_report(view: &PlotView<'_>, chart: &Chart) -> Plot {
             Some(_) => ReportSection::Distributions,
             None => ReportSection::Results,
         },
+        // The steps of a distribution take megabytes, and `summary.csv` has its percentiles.
+        csv: (view.options.distribution.is_none()).then(|| data::csv(view)),
         ..Plot::in_two_widths(name(view), chart)
     }
 }

@@ -170,9 +170,7 @@ impl Chapters<'_> {
                     LinkTargets::Runs => cell.first_report().to_owned(),
                     LinkTargets::Sections => format!("#{}", system.name),
                 }),
-                ..table::Cell::from(
-                    cell.figures[index].doubt_mark().to_owned() + &cell.figures[index].value(),
-                )
+                ..table::Cell::from(cell.figures[index].brief())
             };
             let cells = system.cells.iter();
             let values = cells.map(|cell| cell.as_ref().map(value).unwrap_or_default());
@@ -245,6 +243,7 @@ const MEANINGS: &str = "“available” is the share of operations that succeede
     completed before they started. “lost” is the share of acknowledged writes that no node holds at the end, and that no later write \
     replaced. “siblings” is the share of reads that returned several concurrent versions. A p99 is the latency of successful operations; a \
     write includes the read before it. “~” marks a p99 that is too uncertain to compare: its 95% interval spans over a factor of four. \
+    ≥ marks a lower bound, ≤ an upper one, and ≈ a value that may be too low or too high; the cell's report says why. \
     “not possible” means not run: the showdown gives no real store a wrong clock, because that does not work with all of them.";
 const BACKENDS: &str = "Presets model the originals with Tidemark's own strategies; they do not run the originals' code. \
     Simulated latencies include only the network. Real ones also include the disks and the load of the machine.";

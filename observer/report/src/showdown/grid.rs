@@ -76,8 +76,9 @@ fn anomalies(cell: &Cell) -> impl Iterator<Item = (&'static str, &CountedEstimat
 /// Formats the p99 latencies of a cell as "read / write ms".
 fn latencies(cell: &Cell) -> String {
     let [.., read, write] = &cell.figures;
-    let [read, write] = [read, write]
-        .map(|p99| p99.doubt_mark().to_owned() + &p99.estimate.value.map_or_else(none, number));
+    let [read, write] = [read, write].map(|p99| {
+        p99.signed(p99.width_mark().to_owned() + &p99.estimate.value.map_or_else(none, number))
+    });
     format!("{read}{SPACE}/{SPACE}{write}{SPACE}ms")
 }
 

@@ -68,7 +68,9 @@ impl<'a> RunOverview<'a> {
             outline.findings.push(sentence);
         }
 
-        outline.appendix = theory::section(&figures.oracles, usize::MAX);
+        outline.appendix = theory::section(&figures.oracles, usize::MAX, &|oracle| {
+            self.doubts.get(&oracle.metric)
+        });
         if asked.has_report {
             outline
                 .next_steps
@@ -294,7 +296,7 @@ impl<'a> RunOverview<'a> {
         if !requests.is_empty() {
             document.add(Block::Table(nodes::requests(&requests)));
         }
-        document.say(Tone::Plain, sites::remote(figures));
+        document.say(Tone::Plain, sites::remote(self.values()));
         document.say(Tone::Problem, findings::holes(figures));
         document.say(Tone::Note, findings::notes(figures));
         document.say(Tone::Note, self.notes);

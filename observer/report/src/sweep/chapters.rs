@@ -1,11 +1,12 @@
 //! The chapters of a sweep's report, which follow its opening.
 
-use super::{SweepOverview, legend, prediction, values};
-use crate::causes::Harm;
+use super::{SweepOverview, legend, prediction, reasons, values};
 use crate::document::{Block, Chapter, Document, Tone};
+use crate::explain::StaleReadTrace;
 use crate::plot::{Plot, ReportSection};
 use crate::table::{Row, Table, table};
 use crate::theory;
+use maud::{Markup, html};
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::sweep::shown::ShownFigures;
@@ -13,11 +14,12 @@ use tidemark_metrics::sweep::words::{cell, denominator, said, spread, value};
 use tidemark_metrics::sweep::{Difference, SweepFigures};
 use tidemark_stats::words::{none, number};
 
-/// Builds all chapters of a sweep's report, and puts each of `plots` into the chapter where it belongs.
+/// Builds all chapters of a sweep's report, and puts each of `plots` into the chapter where it belongs. `draw` draws a stale read.
 pub(crate) fn all<'a>(
     figures: &ShownFigures<'_>,
     sweep: SweepOverview<'a>,
     plots: &'a [Plot],
+    draw: fn(&StaleReadTrace) -> Markup,
 ) -> Vec<Chapter<'a>> {
     let with_plots = |section, body| {
         let own = plots.iter().filter(|plot| plot.chapter() == section);
@@ -33,6 +35,11 @@ pub(crate) fn all<'a>(
             main.push(figure);
         }
     }
+    let mut results = all_cells(figures, &main);
+    let plot = sweep.manifest.command_on_folder("plot") + " --out figure.pdf";
+    results.add(Block::only_on_page(html! {
+        p.note { a href="summary.csv" { "summary.csv" } " has all numbers. To draw a plot for a paper, run " code { (plot) } "." }
+    }));
     let mut others = figures.facts.metrics();
     others.retain(|figure| figures.shows(figure) && !main.contains(figure));
     let mut other_figures = all_cells(figures, &others);
@@ -43,12 +50,12 @@ pub(crate) fn all<'a>(
             "Claims",
             Document::from_iter([Block::Claims(&sweep.preface.verdict)]),
         ),
-        Chapter::new("Theory", theory::chapter(&figures.oracles)),
         Chapter::new(
-            "Results",
-            with_plots(ReportSection::Results, all_cells(figures, &main)),
+            "Theory",
+            theory::chapter(&figures.oracles, &|oracle| sweep.doubt_of(oracle)),
         ),
-        Chapter::new("Causes", causes(sweep)),
+        Chapter::new("Results", with_plots(ReportSection::Results, results)),
+        Chapter::new("Causes", reasons::chapter(sweep, draw)),
         Chapter::new("Effects", effects(figures, &main)),
         Chapter::new(
             "Prediction",
@@ -86,28 +93,6 @@ pub(crate) fn all_cells(
     let mut notes = legend::of_intervals(figures, shown);
     notes.extend(values::legend(figures, 0..figures.runs.len(), shown));
     document.say(Tone::Note, [notes.join(" "), legend::of_meanings(shown)]);
-    document
-}
-
-/// For each cell with stale reads, failures or lost writes: their main causes, and the command that explains one of the reads.
-fn causes(sweep: SweepOverview<'_>) -> Document<'static> {
-    let mut document = Document::default();
-    for index in 0..sweep.figures.facts.cells.len() {
-        let cell = sweep.cell(index);
-        let harms = [Harm::StaleReads, Harm::Failures, Harm::LostWrites].into_iter();
-        let sentences =
-            Vec::from_iter(harms.filter_map(|harm| harm.causes(None, cell.runs).sentence()));
-        if sentences.is_empty() {
-            continue;
-        }
-        if !cell.label.is_empty() {
-            document.add(Block::Heading(cell.label.to_owned()));
-        }
-        document.add(Block::List(sentences));
-        if let Some(Some(example)) = sweep.preface.examples.get(index) {
-            document.add(Block::Command(example.text.clone()));
-        }
-    }
     document
 }
 

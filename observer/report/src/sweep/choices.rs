@@ -2,6 +2,7 @@
 //! other settings that the sweep varies. Each choice has a row with its worst value of each figure under any condition.
 
 use super::answer::{Answer, mark};
+use super::reasons;
 use crate::outline::Outline;
 use crate::outline::findings::ShownValues;
 use crate::table::{Cell, Row, Table};
@@ -42,6 +43,7 @@ pub(super) fn add_table(outline: &mut Outline<'_>, answer: Answer<'_>, choices: 
                 } else {
                     String::new()
                 },
+                quiet_link: Some(reasons::link(condition.cell(choice))),
                 ..Cell::from(mark.to_owned() + &text)
             });
             cells.push(condition.cell(choice));

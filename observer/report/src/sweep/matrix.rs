@@ -4,6 +4,7 @@
 //! sentence says what each case of the other axes changes.
 
 use super::answer::{Answer, mark};
+use super::reasons;
 use crate::latency::failures_beside;
 use crate::outline::findings::{ShownValues, badness};
 use crate::outline::{KeptRows, Outline};
@@ -193,6 +194,7 @@ fn entry<'a>(
     Cell {
         mark: change.filter(is_significant).map_or("", Difference::arrow),
         remark: failures_beside(figures, cell, &figure, answer.shown),
+        quiet_link: Some(reasons::link(cell)),
         ..Cell::from(
             mark(goals.map(|goal| goal.verdict)).to_owned() + &answer.text(cell, figure, values),
         )

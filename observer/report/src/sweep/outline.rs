@@ -109,13 +109,17 @@ impl<'a> SweepOverview<'a> {
             outline.cautions.push(ONE_SEED.to_owned());
         }
 
-        outline.appendix = theory::section(&figures.oracles, verbosity.most_rows(MAX_ORACLES));
+        outline.appendix = theory::section(
+            &figures.oracles,
+            verbosity.most_rows(MAX_ORACLES),
+            &|oracle| self.doubt_of(oracle),
+        );
         outline
             .next_steps
             .push(NextStep::report(&self.manifest.folder));
         let example = answer
             .worst_for(Harm::StaleReads)
-            .and_then(|cell| preface.examples.get(cell)?.clone());
+            .and_then(|cell| preface.examples.get(cell)?.as_ref()?.next_step());
         outline.next_steps.extend(example);
         outline
     }

@@ -1,7 +1,7 @@
 //! Compares predictions with measurements in a sweep over back-ends.
 
 use crate::document::{Block, Document, Tone, embedded};
-use crate::plot::render_overlay;
+use crate::plot::{OVERLAY_TABLE, render_overlay};
 use crate::table::{Table, table};
 use maud::html;
 use std::collections::BTreeSet;
@@ -48,6 +48,7 @@ pub(super) fn curves(figures: &SweepFigures) -> Document<'static> {
             @if !cell.cell.is_empty() { h3 { (cell.cell) } }
             @for plot in render_overlay(cell).iter().filter(|plot| plot.name == "freshness") {
                 (embedded(plot, &format!("The share of fresh reads by age {}", cell.cell)))
+                p.note.files { a href=(OVERLAY_TABLE) { "numbers" } }
             }
         }
     };

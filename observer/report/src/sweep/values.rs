@@ -1,5 +1,6 @@
 //! The values in a table of a sweep's cells, with the signs and remarks that keep them from misleading.
 
+use super::reasons;
 use crate::latency::failures_beside;
 use crate::table::Cell;
 use crate::{doubts, latency};
@@ -17,6 +18,7 @@ pub(crate) fn cell(
 ) -> Cell {
     Cell {
         remark: failures_beside(figures, cell, figure, shown),
+        quiet_link: Some(reasons::link(cell)),
         ..Cell::from(with_sign(figures.doubt(cell, figure.name), text))
     }
 }

@@ -54,7 +54,7 @@ impl Table {
                         }
                         tr { @for head in &self.heads { th scope="col" { (render_head(&head.name)) } } }
                     }
-                    tbody { @for row in &self.rows { (row.render(&has_marks)) } }
+                    tbody { @for row in &self.rows { (row.render(&has_marks, render_head)) } }
                 }
             }
         }
@@ -69,8 +69,8 @@ impl Render for Table {
 
 impl Row {
     /// Renders the row as HTML. `has_marks` tells for each column of the table whether it needs room for a mark, such as ▲, after its
-    /// values.
-    fn render(&self, has_marks: &[bool]) -> Markup {
+    /// values. A name with a remark is a term with its meaning, and is rendered like a column head.
+    fn render(&self, has_marks: &[bool], render_head: fn(&str) -> Markup) -> Markup {
         let class = match self.kind {
             RowKind::Highlighted => Some("mark"),
             RowKind::Title => Some("title"),
@@ -80,7 +80,9 @@ impl Row {
         html! {
             tr class=[class] {
                 @for (column, cell) in self.cells.iter().enumerate() {
-                    @if column == 0 {
+                    @if column == 0 && !cell.remark.is_empty() {
+                        th scope="row" { (render_head(&cell.text)) div.note { (cell.remark) } }
+                    } @else if column == 0 {
                         th scope="row" colspan=[name_span] { (self.indentation()) (cell.linked_text()) }
                     } @else {
                         td class=[cell.is_significant().then_some("significant")] {
@@ -103,7 +105,11 @@ impl Row {
 impl Cell {
     fn linked_text(&self) -> Markup {
         html! {
-            @if let Some(link) = &self.link { a href=(link) { (self.text) } } @else { (self.text) }
+            @match (&self.link, &self.quiet_link) {
+                (Some(link), _) => a href=(link) { (self.text) },
+                (None, Some(link)) => a.cell href=(link) { (self.text) },
+                (None, None) => (self.text),
+            }
         }
     }
 

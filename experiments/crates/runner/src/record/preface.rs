@@ -2,17 +2,13 @@
 
 use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
-use crate::name::shortened;
-use std::collections::BTreeMap;
-use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_metrics::hlog;
-use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
-use tidemark_plan_language::backends::{SIM, is_real};
+use tidemark_metrics::sweep::{RunsByCell, SweepFacts, SweepFigures};
+use tidemark_plan_language::backends::is_real;
 use tidemark_plan_language::departure;
 use tidemark_plan_language::figures::precision;
 use tidemark_report::findings::DEV_BUILD_WARNING;
-use tidemark_report::summary::NextStep;
-use tidemark_report::sweep::{PlanSummary, typical_stale_read};
+use tidemark_report::sweep::PlanSummary;
 use tidemark_report::{claims, doubts, losses};
 
 impl SweepFolder {
@@ -55,26 +51,6 @@ impl SweepFolder {
             doubts: doubts::of_sweep(&figures.figures, samples),
             examples: examples.collect::<anyhow::Result<_>>()?,
         })
-    }
-
-    /// The command that explains a typical stale read of `cell`, whose `runs` these are. `None` if no read was stale.
-    fn example(
-        &self,
-        sweep: &SweepFacts,
-        cell: &str,
-        runs: &BTreeMap<u64, RunSummary>,
-    ) -> anyhow::Result<Option<NextStep>> {
-        let Some((seed, read)) = typical_stale_read(&sweep.asked_with_goals(), runs) else {
-            return Ok(None);
-        };
-        let (_, run) = RunFolder::open(&self.run(cell, seed))?;
-        // Only a simulated run can be repeated exactly. Any other must run again to get a history.
-        let can_explain = run.backend == SIM.0 || run.history == HistoryRetention::Kept;
-        Ok(Some(match read {
-            _ if !can_explain => NextStep::new("replay", run.manifest.replay),
-            Some(read) => NextStep::new("explain", shortened(&run.manifest.why(read))),
-            None => NextStep::new("explain", run.manifest.command_on_folder("why")),
-        }))
     }
 
     /// True if a program that was not a release build carried out any run on real processes. The runs of a sweep that was resumed, or

@@ -131,8 +131,10 @@ impl RunFolder {
         for plot in drawn {
             self.write(&format!("plots/{}.svg", plot.name), plot.svg())?;
             self.write(&format!("plots/{}.png", plot.name), plot.png())?;
-            if let Some(csv) = plot.csv() {
+            if plot.is_planned() {
                 self.write(&format!("plots/{}.pdf", plot.name), plot.pdf())?;
+            }
+            if let Some(csv) = plot.csv() {
                 self.write(&format!("plots/{}.csv", plot.name), csv)?;
             }
         }

@@ -73,9 +73,9 @@ impl SweepManifest {
     /// Which results the sweep needs of `run`.
     #[must_use]
     pub fn needs(&self, run: &RunManifest) -> NeededResults {
-        if self.is_overlaid(run) || run.plan.checks_promises() {
+        if self.is_overlaid(run) {
             NeededResults::History
-        } else if self.has_run_reports {
+        } else if self.has_run_reports || run.plan.checks_promises() {
             NeededResults::Report
         } else {
             NeededResults::Figures
@@ -358,7 +358,7 @@ impl SweepFolder {
         figures
             .prices
             .retain(|price| varies_settings(plan, &price.axis));
-        let preface = self.preface(record, &mut figures, samples)?;
+        let mut preface = self.preface(record, &mut figures, samples)?;
         folder.write_verdict(&preface.verdict)?;
         folder.write_csv("cells.csv", run_rows(&record.sweep, samples))?;
         let others = rows::other_figures(&record.sweep, samples);
@@ -375,6 +375,7 @@ impl SweepFolder {
         }
         let plots = sweep_plots(&figures, samples, plan);
         folder.write_plots(&plots)?;
+        self.add_traces(&record.sweep, samples, &mut preface.examples);
         let overview = SweepOverview {
             figures: &figures,
             samples,

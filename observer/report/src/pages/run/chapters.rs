@@ -7,11 +7,11 @@ use crate::pages::{
     causes, explore, failures, figure, members, multi_key, nodes, plain, reads, section, sites,
 };
 use crate::theory;
+use crate::values::RunValues;
 use maud::{Markup, Render as _, html};
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::metric::ReportSection;
 use tidemark_metrics::multi_key::ReadAnomaly;
-use tidemark_metrics::sweep::doubt::Doubts;
 use tidemark_stats::words::milliseconds;
 use tidemark_verdict::Verdict;
 
@@ -62,9 +62,9 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
         (non_snapshot_reads.open())
         (stale_reads.open())
         (failures.open())
-        (group("More on what the clients saw", &service(figures, overview.doubts, details)))
+        (group("More on what the clients saw", &service(overview.values(), details)))
         (group("Which guarantees held", &guarantees(overview, claims.all_held)))
-        (group("What happened inside the store", &internals(figures, details)))
+        (group("What happened inside the store", &internals(overview.values(), details)))
         (group("About this run", &circumstances(overview)))
     }
 }
@@ -115,9 +115,10 @@ impl Claims {
 }
 
 /// The chapters on what clients saw.
-fn service(figures: &Figures, doubts: &Doubts, details: RunDetails<'_>) -> Vec<Chapter> {
+fn service(values: RunValues<'_>, details: RunDetails<'_>) -> Vec<Chapter> {
+    let figures = values.figures;
     let plots = details.plots;
-    let planned = plots.iter().filter(|plot| plot.csv().is_some());
+    let planned = plots.iter().filter(|plot| plot.is_planned());
     vec![
         Chapter {
             anchor: "plots",
@@ -135,43 +136,43 @@ fn service(figures: &Figures, doubts: &Doubts, details: RunDetails<'_>) -> Vec<C
             anchor: "stale-reads",
             title: "Stale reads",
             tells: "How many reads were stale in each phase of the run, and how far behind they were.",
-            body: section::staleness(figures, doubts, plots),
+            body: section::staleness(values, plots),
         },
         Chapter {
             anchor: "several-keys",
             title: "Several keys",
             tells: "How reads and writes of several keys fared in each phase, and how long they took.",
-            body: multi_key::section(figures),
+            body: multi_key::section(values),
         },
         Chapter {
             anchor: "availability",
             title: "Availability",
             tells: "How many operations succeeded in each phase, and how long clients went without service.",
-            body: section::service(figures, doubts, plots),
+            body: section::service(values, plots),
         },
         Chapter {
             anchor: "latency",
             title: "Latency",
             tells: "How long reads and writes took, from the typical to the slowest.",
-            body: section::latency(figures, doubts, plots),
+            body: section::latency(values, plots),
         },
         Chapter {
             anchor: "visibility-of-writes",
             title: "Visibility of writes",
             tells: "How long a client must wait after a write until reads return it.",
-            body: with_clock_error(figures, &section::freshness(figures, plots)),
+            body: with_clock_error(figures, &section::freshness(values, plots)),
         },
         Chapter {
             anchor: "sites",
             title: "Sites and groups",
             tells: "What the clients in each site or group saw, and how fast writes reached the other sites.",
-            body: sites::section(figures, doubts),
+            body: sites::section(values),
         },
         Chapter {
             anchor: "sides-of-the-partition",
             title: "Sides of the partition",
             tells: "How many operations succeeded on each side while the network was split.",
-            body: section::sides(figures),
+            body: section::sides(values),
         },
         Chapter {
             anchor: "nodes",
@@ -184,44 +185,49 @@ fn service(figures: &Figures, doubts: &Doubts, details: RunDetails<'_>) -> Vec<C
 
 /// The chapters on the guarantees that the store kept or broke.
 fn guarantees(overview: RunOverview<'_>, claims: Chapter) -> Vec<Chapter> {
-    let figures = overview.figures;
+    let values = overview.values();
+    let figures = values.figures;
     vec![
         claims,
         Chapter {
             anchor: "theory",
             title: "Theory",
             tells: "Whether the figures match the values that the plan predicts from theory.",
-            body: theory::chapter(&figures.oracles).render(),
+            body: theory::chapter(&figures.oracles, &|oracle| {
+                values.doubts.get(&oracle.metric)
+            })
+            .render(),
         },
         Chapter {
             anchor: "session-guarantees",
             title: "Session guarantees",
             tells: "Whether each client saw its own writes, and never went back in time.",
-            body: reads::guarantees(figures),
+            body: reads::guarantees(values),
         },
         Chapter {
             anchor: "linearizability",
             title: "Linearizability",
             tells: "Whether each key behaved like a single copy, and how far it was from that.",
-            body: reads::atomicity(figures),
+            body: reads::atomicity(values),
         },
         Chapter {
             anchor: "write-stability",
             title: "Write stability",
             tells: "Whether every later read returned an acknowledged write, and from when on.",
-            body: reads::lifecycle(figures),
+            body: reads::lifecycle(values),
         },
         Chapter {
             anchor: "anomalies",
             title: "Anomalies",
             tells: "Surprising answers, such as a value that disappeared or was never written.",
-            body: plain::anomalies(figures, overview.manifest),
+            body: plain::anomalies(values, overview.manifest),
         },
     ]
 }
 
 /// The chapters on the replicas, their repair and their cost.
-fn internals(figures: &Figures, details: RunDetails<'_>) -> Vec<Chapter> {
+fn internals(values: RunValues<'_>, details: RunDetails<'_>) -> Vec<Chapter> {
+    let figures = values.figures;
     vec![
         Chapter {
             anchor: "convergence-and-lost-writes",
@@ -233,19 +239,19 @@ fn internals(figures: &Figures, details: RunDetails<'_>) -> Vec<Chapter> {
             anchor: "replica-divergence",
             title: "Replica divergence",
             tells: "How often and for how long the replicas of a key disagreed.",
-            body: with_clock_error(figures, &reads::divergence(figures)),
+            body: with_clock_error(figures, &reads::divergence(values)),
         },
         Chapter {
             anchor: "siblings-and-clocks",
             title: "Siblings and clocks",
             tells: "How often concurrent writes left several versions of a key, and how large its clock grew.",
-            body: section::versions(figures, details.plots),
+            body: section::versions(values, details.plots),
         },
         Chapter {
             anchor: "repair",
             title: "Repair",
             tells: "What brought outdated replicas up to date, and how long writes took to reach them.",
-            body: with_clock_error(figures, &section::repairs(figures)),
+            body: with_clock_error(figures, &section::repairs(values)),
         },
         Chapter {
             anchor: "membership-changes",
@@ -257,20 +263,21 @@ fn internals(figures: &Figures, details: RunDetails<'_>) -> Vec<Chapter> {
             anchor: "failure-detection",
             title: "Failure detection",
             tells: "How fast nodes noticed a crash, and how long their false alarms lasted.",
-            body: with_clock_error(figures, &section::detection(figures)),
+            body: with_clock_error(figures, &section::detection(values)),
         },
         Chapter {
             anchor: "cost",
             title: "Cost",
             tells: "How many messages and bytes the store needed, and how evenly its nodes shared the work.",
-            body: html! { (plain::table(figures, ReportSection::Cost)) (plain::rates(figures)) },
+            body: html! { (plain::table(values, ReportSection::Cost)) (plain::rates(values)) },
         },
     ]
 }
 
 /// The chapters on how the run was carried out.
 fn circumstances(overview: RunOverview<'_>) -> Vec<Chapter> {
-    let figures = overview.figures;
+    let values = overview.values();
+    let figures = values.figures;
     vec![
         Chapter {
             anchor: "faults",
@@ -282,13 +289,13 @@ fn circumstances(overview: RunOverview<'_>) -> Vec<Chapter> {
             anchor: "message-delays",
             title: "Message delays",
             tells: "How long messages between nodes took to arrive.",
-            body: with_clock_error(figures, &section::legs(figures)),
+            body: with_clock_error(figures, &section::legs(values)),
         },
         Chapter {
             anchor: "limitations",
             title: "Limitations",
             tells: "What the figures leave out, and how precise they are.",
-            body: section::limits(figures),
+            body: section::limits(values),
         },
         Chapter {
             anchor: "reproduce-this-run",

@@ -4,7 +4,7 @@
 //! could be mistaken for another point's.
 
 use super::frame::Frame;
-use crate::plot::chart::Labelling;
+use crate::plot::chart::LabelledPoints;
 use crate::plot::colour::MUTED;
 use crate::plot::font::{Font, TEXT, height};
 use crate::plot::sheet::{Drawing, Point, TextAnchor};
@@ -34,14 +34,14 @@ pub(super) struct Label<'a> {
 pub(super) enum LabelKind {
     /// The sign of a doubt, such as "≥".
     Sign,
-    Name(Labelling),
+    Name(LabelledPoints),
 }
 
 impl Label<'_> {
     /// True if both labels name points of one series that cover each other. No place or leader line could tell such points apart.
     pub(super) fn can_join(&self, other: &Self) -> bool {
         let distance = (self.at.0 - other.at.0).hypot(self.at.1 - other.at.1);
-        let are_names = [self.kind, other.kind] == [LabelKind::Name(Labelling::Every); 2];
+        let are_names = [self.kind, other.kind] == [LabelKind::Name(LabelledPoints::Every); 2];
         are_names
             && self.colour == other.colour
             && distance < 2.0 * RADIUS
@@ -159,7 +159,7 @@ impl Obstacles {
         match label.kind {
             // A sign is small enough to be read on a line. Above or below its point, it could pass for that of the next row.
             LabelKind::Sign => Some(cost + 1.5 * rise + 8.0 * crossings - before),
-            LabelKind::Name(Labelling::Every) => {
+            LabelKind::Name(LabelledPoints::Every) => {
                 let misleading = if is_unclear && self.hides(leader) {
                     150.0
                 } else {
@@ -167,7 +167,7 @@ impl Obstacles {
                 };
                 Some(cost + 50.0 * crossings + misleading + before)
             }
-            LabelKind::Name(Labelling::WhereClear) => {
+            LabelKind::Name(LabelledPoints::WhereClear) => {
                 (!is_unclear && crossings == 0.0).then(|| (room.x - x).hypot(room.y - y))
             }
         }

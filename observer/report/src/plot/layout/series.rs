@@ -3,7 +3,7 @@
 use super::frame::Frame;
 use super::labels::{Label, LabelKind, Obstacles};
 use super::{Page, intervals};
-use crate::plot::chart::{DataPoint, Form, Labelling, Series};
+use crate::plot::chart::{DataPoint, Form, LabelledPoints, Series};
 use crate::plot::colour::INK;
 use crate::plot::font::TEXT;
 use crate::plot::sheet::{Drawing, Point, Shape, TextAnchor};
@@ -19,14 +19,14 @@ pub(super) fn draw(page: &mut Page<'_>, frame: &Frame<'_>, all: &[Series]) {
         one.draw_lines_and_bars(&mut page.sheet);
     }
 
-    let labels = labels(&placed, page.chart.labelling);
+    let labels = labels(&placed, page.chart.labelled_points);
     if !labels.is_empty() {
         let points = placed.iter().flat_map(PlacedSeries::markers);
         let points = points.chain(labels.iter().map(|label| label.at));
         let strokes = page.sheet.marks[first_mark..].iter().flat_map(strokes);
         let mut obstacles = Obstacles::new(frame, points.collect(), strokes.collect());
         for label in &labels {
-            let is_optional = label.kind == LabelKind::Name(Labelling::WhereClear);
+            let is_optional = label.kind == LabelKind::Name(LabelledPoints::WhereClear);
             if !obstacles.place(&mut page.sheet, label) && !is_optional {
                 page.drawn.unlabelled += label.texts.len() as u64;
             }
@@ -169,7 +169,7 @@ impl<'a> PlacedSeries<'a> {
 }
 
 /// The signs of the values in doubt, and then the labels of the points. Signs come first, so that they get the nearest places.
-fn labels<'a>(placed: &[PlacedSeries<'a>], labelling: Labelling) -> Vec<Label<'a>> {
+fn labels<'a>(placed: &[PlacedSeries<'a>], labelled_points: LabelledPoints) -> Vec<Label<'a>> {
     let mut labels: Vec<Label<'a>> = Vec::new();
     for one in placed
         .iter()
@@ -184,7 +184,7 @@ fn labels<'a>(placed: &[PlacedSeries<'a>], labelling: Labelling) -> Vec<Label<'a
             let sign = point.y.bias.or(point.x.bias).map_or("", |bias| bias.sign());
             for (text, kind) in [
                 (sign, LabelKind::Sign),
-                (&point.label, LabelKind::Name(labelling)),
+                (&point.label, LabelKind::Name(labelled_points)),
             ] {
                 if !text.is_empty() {
                     let at = one.frame.point(point);

@@ -3,7 +3,7 @@
 use super::panels::panels;
 use super::view::{CellPosition, PlotView};
 use super::{cdf, words};
-use crate::plot::chart::{Axis, Block, Chart, DataPoint, Form, Labelling, PanelShape};
+use crate::plot::chart::{Axis, Block, Chart, DataPoint, Form, LabelledPoints, PanelShape};
 use crate::plot::scale::{Datum, Scale, is_log};
 use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::sweep::over_time::TimePoint;
@@ -39,7 +39,7 @@ pub(super) fn chart(view: &PlotView<'_>) -> Chart {
         Geometry::TradeOff { along, .. } => {
             chart.panel_shape = PanelShape::Tall;
             if view.is_over_throughput() && view.numbers_along(*along).is_some() {
-                chart.labelling = Labelling::WhereClear;
+                chart.labelled_points = LabelledPoints::WhereClear;
             }
             view.x
                 .iter()
