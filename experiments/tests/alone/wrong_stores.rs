@@ -107,9 +107,8 @@ fn broken_by_a_wrong_harness() -> Vec<Promise> {
             milestone: Milestone::Ended,
         },
     ];
-    let Ok(open) = tidemark_fuzz::claims(
+    let Ok(open) = tidemark_fuzz::claims_of_history(
         &right,
-        "real",
         &Default::default(),
         history.into_iter().map(Ok::<_, Infallible>),
     );

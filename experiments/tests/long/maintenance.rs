@@ -5,12 +5,11 @@
 use super::elastic::{events, figures_of};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 use tidemark_core::event::{Event, OperationKind};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::registry::Promise;
-use tidemark_fuzz::{PlanMutation, broken, claims};
+use tidemark_fuzz::{PlanMutation, broken, claims_of_simulation};
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan_language::Plan;
@@ -130,13 +129,7 @@ fn every_hint_has_one_end() {
             (KEYS, lost, passed_on),
             "{storage} {fault}"
         );
-        let claims = claims(
-            &plan,
-            "sim",
-            &Default::default(),
-            events(&plan).into_iter().map(Ok::<_, Infallible>),
-        )
-        .unwrap();
+        let claims = claims_of_simulation(&plan, &Default::default(), None);
         let hints = claims
             .iter()
             .find(|checked| checked.name == Promise::DeliversHints)

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::sync::Arc;
-use tidemark_core::event::{Event, Milestone};
-use tidemark_core::registry::{Options, find};
+use tidemark_core::event::{DetailLevel, Event, Milestone};
+use tidemark_core::registry::{Options, Promise, find};
+use tidemark_fuzz::{EventHash, RandomPlan, claims_of_simulation};
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_history::{FILES, TableWriter};
 use tidemark_metrics::observe::{OnlineObserver, RunFacts, observe_files};
@@ -12,6 +13,7 @@ use tidemark_runner::backends::ENTRIES;
 use tidemark_runner::record::RunFolder;
 use tidemark_runner::record::simulated::NeededResults;
 use tidemark_sim::{EventCount, simulate};
+use tidemark_verdict::{Coverage, Status};
 use xxhash_rust::xxh3::Xxh3;
 
 /// The events of a run, and the bytes of its tables.
@@ -134,6 +136,33 @@ fn a_run_has_its_figures_without_its_files() {
     let analysis = folder.conclude(&record, executed.computed);
     let figures = analysis.expect("it needs no history").figures;
     assert!(figures == from_files, "the history tells something else");
+}
+
+/// If this fails, a deterministic store is called random because the checks record fewer messages than a run does, or a run passes although
+/// its repetitions differ from it.
+#[test]
+fn a_run_counts_as_deterministic_exactly_if_the_checks_repeat_its_events() {
+    // The checks of one seed in 16 record every message.
+    for random in (13..=18).filter_map(|seed| RandomPlan::new(seed, None)) {
+        let plan = Plan {
+            events: DetailLevel::All,
+            check_promises: Some(true),
+            ..random.plan
+        };
+        let is_broken = |events: &[Event]| {
+            let mut hash = EventHash::new(&plan);
+            hash.add(events);
+            let mut claims = claims_of_simulation(&plan, &Coverage::default(), Some(hash));
+            claims.retain(|checked| checked.name == Promise::Deterministic);
+            matches!(claims[0].claim.status, Status::Broken { .. })
+        };
+        let mut events = Trace::of(&plan).events;
+        assert!(!is_broken(&events), "seed {}", plan.seed);
+
+        let is_return = |event: &Event| matches!(event, Event::Returned(_));
+        events.remove(events.iter().rposition(is_return).unwrap());
+        assert!(is_broken(&events), "seed {}", plan.seed);
+    }
 }
 
 fn plan(name: &str, sets: &[&str]) -> Plan {

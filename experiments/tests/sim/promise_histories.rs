@@ -257,7 +257,7 @@ fn claim(plan: &Plan, guarantee: Promise, steps: &str) -> Option<Status> {
     let events = History::parse(steps);
     let coverage = tidemark_metrics::coverage::of_events(&events);
     let history = events.into_iter().map(Ok::<_, Infallible>);
-    let Ok(claims) = tidemark_fuzz::claims(plan, "real", &coverage, history);
+    let Ok(claims) = tidemark_fuzz::claims_of_history(plan, &coverage, history);
     let checked = claims.into_iter().find(|checked| checked.name == guarantee);
     Some(checked?.claim.status)
 }

@@ -15,6 +15,7 @@ pub(crate) mod check_result;
 pub(crate) mod client_checks;
 pub(crate) mod consistency_levels;
 pub(crate) mod convergence;
+pub(crate) mod determinism;
 pub(crate) mod exclusions;
 pub(crate) mod features;
 pub(crate) mod findings;

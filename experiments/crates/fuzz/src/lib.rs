@@ -20,9 +20,10 @@ mod run;
 pub mod search;
 mod shrink;
 
+pub use check::determinism::EventHash;
 pub use check::promise_row::{Row, clearest};
 pub use check::promises_made::declared;
-pub use check::replay::{CheckedPromise, claims, pending_claims};
+pub use check::replay::{CheckedPromise, claims_of_history, claims_of_simulation, pending_claims};
 pub use check::row;
 pub use draw::key_variety::promises_across_keys;
 pub use draw::scope::{SearchScope, fault_kinds, is_python_protocol};

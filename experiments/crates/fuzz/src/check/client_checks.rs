@@ -28,6 +28,11 @@ pub(crate) fn run_judge(
     judge
 }
 
+/// A judge that has seen all events of the run.
+fn final_judge<'a>(trial: &'a TrialRun<'_>) -> &'a StalenessJudge {
+    (trial.final_judge).get_or_init(|| run_judge(trial, |_, _, _| {}))
+}
+
 /// Checks that no read missed a write that had completed before the read began.
 pub(crate) fn check_no_stale_reads(trial: &TrialRun<'_>) -> CheckResult {
     let mut result = CheckResult::default();
@@ -50,7 +55,7 @@ pub(crate) fn check_no_lost_writes(
     trial: &TrialRun<'_>,
     replicas: &ReplicaChecks<'_>,
 ) -> CheckResult {
-    let judge = run_judge(trial, |_, _, _| {});
+    let judge = final_judge(trial);
     let mut result = CheckResult {
         chances: judge.acknowledged(),
         ..CheckResult::default()
@@ -83,7 +88,7 @@ pub(crate) fn check_no_lost_writes(
 
 /// Checks that no read returned a value that was never written.
 pub(crate) fn check_no_invented_values(trial: &TrialRun<'_>) -> CheckResult {
-    let judge = run_judge(trial, |_, _, _| {});
+    let judge = final_judge(trial);
     check_reads_never_return(
         trial,
         "which no client wrote to that key",
@@ -107,7 +112,7 @@ pub(crate) fn check_no_future_values(trial: &TrialRun<'_>, ancestry: &Ancestry) 
 /// Checks that no read returned a write that failed. A write is exempt if its coordinator received copies of it both before and after a
 /// restart, because the coordinator may then have refused one copy and carried out the other.
 pub(crate) fn check_no_failed_values(trial: &TrialRun<'_>) -> CheckResult {
-    let judge = run_judge(trial, |_, _, _| {});
+    let judge = final_judge(trial);
     check_reads_never_return(
         trial,
         "a write that the store had refused",

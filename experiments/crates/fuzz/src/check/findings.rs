@@ -2,13 +2,14 @@
 
 use super::check_context::{check_promise, check_promises};
 use super::check_result::{CheckResult, CheckResults, not_settled, outside_conditions};
+use super::determinism::{EventHash, check_determinism};
 use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
 use crate::PlanMutation;
 use crate::check::promises_made::promises_made;
 use crate::check::row;
-use crate::run::trial_run::{TrialRun, catch_panic};
+use crate::run::trial_run::{TrialRun, catch_panic, is_thorough};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::Event;
@@ -45,9 +46,9 @@ impl Findings {
 /// Which plans run a second time, to show that the simulator is deterministic.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DeterminismCheck {
-    /// Every plan runs twice.
-    Always,
-    /// Only the plans whose seed is picked for a [thorough check](TrialRun::is_thorough) run twice.
+    /// Every plan runs twice. If the hash of an earlier run is given, that run is one of the two.
+    Always(Option<EventHash>),
+    /// Only the plans whose seed is picked for a [thorough check](is_thorough) run twice.
     Sample,
     /// No plan runs twice.
     Never,
@@ -228,14 +229,13 @@ fn run_once(
 
     let mut promises = check_promises(&trial);
     promises.insert(Promise::NoPanic, CheckResult::held());
-    if repeat == DeterminismCheck::Always
-        || repeat == DeterminismCheck::Sample && trial.is_thorough()
-    {
-        let again = TrialRun::run_unexamined(plan, mutation)?;
-        let mut result = CheckResult::default();
-        result.add_check(|| first_difference(&trial.events, &again.events));
-        promises.insert(Promise::Deterministic, result);
-    }
+    let compare_with = |earlier| check_determinism(plan, mutation, &trial, earlier);
+    let determinism = match repeat {
+        DeterminismCheck::Always(earlier) => Some(compare_with(earlier)?),
+        DeterminismCheck::Sample if is_thorough(plan) => Some(compare_with(None)?),
+        DeterminismCheck::Sample | DeterminismCheck::Never => None,
+    };
+    promises.extend(determinism.map(|result| (Promise::Deterministic, result)));
 
     let mut maintenance_kinds = BTreeSet::new();
     let mut fault_kinds = BTreeSet::new();
@@ -261,15 +261,6 @@ fn run_once(
         findings,
         quiescence: Quiescence::of(&trial),
     })
-}
-
-/// Describes the first difference between the events of two runs; `None` if they are equal.
-fn first_difference(first_run: &[Event], second_run: &[Event]) -> Option<String> {
-    let mut pairs = first_run.iter().zip(second_run);
-    if let Some((first, second)) = pairs.find(|(first, second)| first != second) {
-        return Some(format!("first {first:?}, then {second:?}"));
-    }
-    (first_run.len() != second_run.len()).then(|| "one run has more events".to_owned())
 }
 
 const DELAYED: &str =

@@ -17,6 +17,7 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_replica::replication::quorum::ReadSet;
+use tidemark_stats::lookup::FastMap;
 
 /// The last successful read of a key, and what happened to the key since that read began.
 struct LastRead<'a> {
@@ -97,8 +98,8 @@ fn last_disturbances(events: &[Event]) -> BTreeMap<NodeId, Duration> {
 
 /// Finds the last successful read of each key, and follows what happened to the key around that read.
 fn last_reads<'a>(trial: &'a TrialRun<'_>) -> BTreeMap<&'a Bytes, LastRead<'a>> {
-    let mut last_reads = BTreeMap::new();
-    let mut key_of_read: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
+    let mut last_reads = FastMap::default();
+    let mut key_of_read: FastMap<OperationId, &Bytes> = FastMap::default();
     for read in trial.operations() {
         if read.kind == OperationKind::Get && read.outcome == Outcome::Ok {
             key_of_read.insert(read.id, &read.key);
@@ -132,7 +133,7 @@ fn last_reads<'a>(trial: &'a TrialRun<'_>) -> BTreeMap<&'a Bytes, LastRead<'a>> 
             last.observe(event, timeout, uses_digests);
         }
     }
-    last_reads
+    BTreeMap::from_iter(last_reads)
 }
 
 impl LastRead<'_> {

@@ -3,6 +3,7 @@
 use super::check_context::check_promises;
 use super::check_result::{CheckResult, CheckResults, not_settled};
 use super::consistency_levels::uses_version_order;
+use super::determinism::EventHash;
 use super::findings::{DeterminismCheck, cut_short_results, run_and_check};
 use crate::check::promise_row::in_report_order;
 use crate::check::row;
@@ -26,19 +27,47 @@ pub struct CheckedPromise {
     pub is_contradicted: bool,
 }
 
-/// Checks a finished run against every promise that applies to it.
-///
-/// `backend` names the back-end of the run, and `history` yields its events. A simulated run is simulated again for the check.
-pub fn claims<E>(
+/// Checks a run on real processes against every promise that applies to it. If its `history` does not reach the end of the run, no promise
+/// is judged.
+pub fn claims_of_history<E>(
     plan: &Plan,
-    backend: &str,
     coverage: &Coverage,
     history: impl Iterator<Item = Result<Event, E>>,
 ) -> Result<Vec<CheckedPromise>, E> {
-    Ok(reported(
-        check_finished_run(plan, backend, history)?,
-        coverage,
-    ))
+    let mut events = Vec::new();
+    let mut has_ended = false;
+    for event in history {
+        let event = event?;
+        if let Event::Milestone { milestone, .. } = event {
+            has_ended |= milestone == Milestone::Ended;
+        }
+        if is_checked(&event) {
+            events.push(event);
+        }
+    }
+    if !has_ended {
+        return Ok(pending_claims(plan));
+    }
+    let results = check_real_run(&TrialRun::of(&plan.clone().scaled(), events));
+    Ok(reported(results, coverage))
+}
+
+/// Checks a simulated run that has reached its end against every promise that applies to it. The run is simulated again, because the checks
+/// also examine the cluster afterwards. `hash` is that of the run's events, if known; it saves the check of determinism a simulation.
+pub fn claims_of_simulation(
+    plan: &Plan,
+    coverage: &Coverage,
+    hash: Option<EventHash>,
+) -> Vec<CheckedPromise> {
+    let plan = Plan {
+        events: DetailLevel::All,
+        ..plan.clone()
+    };
+    let repeat = match plan.check_promises {
+        Some(true) => DeterminismCheck::Always(hash),
+        Some(false) | None => DeterminismCheck::Never,
+    };
+    reported(run_and_check(&plan, &|_| {}, repeat).promises, coverage)
 }
 
 /// Lists the promises of a plan whose run has not ended, each with the status "not judged".
@@ -58,40 +87,6 @@ fn reported(results: CheckResults, coverage: &Coverage) -> Vec<CheckedPromise> {
         }
     });
     checked.collect()
-}
-
-/// Checks the promises of a run, given its history. If the history does not reach the end of the run, no promise is judged.
-fn check_finished_run<E>(
-    plan: &Plan,
-    backend: &str,
-    history: impl Iterator<Item = Result<Event, E>>,
-) -> Result<CheckResults, E> {
-    let is_simulated = backend == "sim";
-    let mut events = Vec::new();
-    let mut has_ended = false;
-    for event in history {
-        let event = event?;
-        if let Event::Milestone { milestone, .. } = event {
-            has_ended |= milestone == Milestone::Ended;
-        }
-        if !is_simulated && is_checked(&event) {
-            events.push(event);
-        }
-    }
-    if !has_ended {
-        return Ok(cut_short_results(plan, &[]));
-    }
-    let mut plan = plan.clone();
-    if is_simulated {
-        // The checks need the order of simultaneous events, which files do not keep. Simulating the run again restores that order.
-        plan.events = DetailLevel::All;
-        let repeat = match plan.check_promises {
-            Some(true) => DeterminismCheck::Always,
-            Some(false) | None => DeterminismCheck::Never,
-        };
-        return Ok(run_and_check(&plan, &|_| {}, repeat).promises);
-    }
-    Ok(check_real_run(&TrialRun::of(&plan.scaled(), events)))
 }
 
 /// Checks the promises of a run on real processes. Unlike a simulation, such a run may lack events in its history, and cannot be given more

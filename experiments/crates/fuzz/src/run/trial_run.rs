@@ -2,6 +2,7 @@
 
 use super::{drill, final_requests};
 use crate::PlanMutation;
+use std::cell::OnceCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use tidemark_core::id::Role;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_harness::backend::{Progress, RunContext};
+use tidemark_metrics::judge::StalenessJudge;
 use tidemark_plan_language::estimate::cost::estimated;
 use tidemark_plan_language::{Plan, workload};
 use tidemark_replica::invariants::panic_message;
@@ -21,10 +23,12 @@ use tidemark_sim::{ConcurrentStates, EventCount, MessageFilter, Remarks, Simulat
 /// One run of a plan, as the checks see it: the plan, the events, and the state of the cluster afterwards.
 pub(crate) struct TrialRun<'a> {
     pub(crate) plan: &'a Plan,
-    /// The events of the run. Unless the check is [thorough](Self::is_thorough), most messages that no check looks at are left out.
+    /// The events of the run. Unless the check is [thorough](is_thorough), most messages that no check looks at are left out.
     pub(crate) events: Vec<Event>,
     /// What the simulator found in the cluster after the run. `None` if only the events are known, as for a run on real processes.
     pub(crate) final_state: Option<FinalState>,
+    /// A judge that has seen all `events`. The first check that needs it fills it in for the others.
+    pub(crate) final_judge: OnceCell<StalenessJudge>,
 }
 
 /// What the simulator shows of a cluster after the end of its run.
@@ -54,6 +58,7 @@ impl<'a> TrialRun<'a> {
             plan,
             events,
             final_state: None,
+            final_judge: OnceCell::new(),
         }
     }
 
@@ -140,7 +145,7 @@ impl<'a> TrialRun<'a> {
         mutation: PlanMutation,
         steer: impl FnOnce(&mut Simulation),
     ) -> Result<Simulation, String> {
-        let messages = if self.is_thorough() {
+        let messages = if is_thorough(self.plan) {
             MessageFilter::All
         } else {
             MessageFilter::Few {
@@ -245,12 +250,12 @@ impl<'a> TrialRun<'a> {
     ) -> impl Iterator<Item = &MaintenanceEvent> {
         self.maintenance().filter(move |event| event.kind == kind)
     }
+}
 
-    /// True for one seed in [`THOROUGH_EVERY`]. Such a run records every message, and is run twice to check that the simulator is
-    /// deterministic.
-    pub(crate) fn is_thorough(&self) -> bool {
-        self.plan.seed.is_multiple_of(THOROUGH_EVERY)
-    }
+/// True for one seed in [`THOROUGH_EVERY`]. Such a run records every message, and is run twice to check that the simulator is
+/// deterministic.
+pub(crate) fn is_thorough(plan: &Plan) -> bool {
+    plan.seed.is_multiple_of(THOROUGH_EVERY)
 }
 
 /// Runs `work` with the nodes' invariant checks turned on. If it panics, the error is the panic's message.
@@ -297,7 +302,7 @@ pub(crate) fn is_checked(event: &Event) -> bool {
 }
 
 /// True if the checks follow messages with this method. They ignore log replication, gossip, anti-entropy and the messages of plugins.
-fn is_followed(method: Method) -> bool {
+pub(crate) fn is_followed(method: Method) -> bool {
     let is_of_log = matches!(
         method,
         Method::Append | Method::AppendReply | Method::Leader

@@ -6,6 +6,7 @@ use super::RunFolder;
 use super::analysis::Analysis;
 use crate::migrate;
 use tidemark_console::program::{program, quoted};
+use tidemark_core::event::Milestone;
 use tidemark_core::registry::Promise;
 use tidemark_fuzz::{self as fuzz, CheckedPromise};
 use tidemark_harness::run_dir::RunManifest;
@@ -91,19 +92,21 @@ impl RunFolder {
         text.lines().flat_map(|line| ["\n", line]).collect()
     }
 
-    /// Checks the promises against the history, and writes the results. If any promise is broken, also writes a counterexample for the
+    /// Checks the promises, and writes the results. If any promise is broken, also writes a counterexample for the
     /// one that is easiest to explain.
     fn check_promises(&self, record: &RunManifest, analysis: &Analysis) -> anyhow::Result<()> {
-        if record.backend == "sim" {
-            record.plan.check_consent()?;
-        }
+        let (plan, coverage) = (&record.plan, &analysis.verdict.coverage);
         let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
-        let mut claims = fuzz::claims(
-            &record.plan,
-            &record.backend,
-            &analysis.verdict.coverage,
-            events()?,
-        )?;
+        let mut claims = if record.backend == "sim" {
+            plan.check_consent()?;
+            if analysis.figures.run.ended == Some(Milestone::Ended) {
+                fuzz::claims_of_simulation(plan, coverage, analysis.event_hash)
+            } else {
+                fuzz::pending_claims(plan)
+            }
+        } else {
+            fuzz::claims_of_history(plan, coverage, events()?)?
+        };
         for checked in &mut claims {
             self.weigh_evidence(checked, record, analysis)?;
         }

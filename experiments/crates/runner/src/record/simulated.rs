@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::event::{DetailLevel, Event, FaultSpan, Milestone};
+use tidemark_fuzz::EventHash;
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::RunContext;
 use tidemark_harness::run_dir::{HistoryRetention, INCIDENTS, RunManifest};
@@ -30,6 +31,8 @@ pub struct OnlineResults {
     pub examples: Vec<StaleReadTrace>,
     /// True if `history.edn` and `history.jsonl` have already been written in full.
     pub has_recordings: bool,
+    /// For the check of determinism; `None` unless the plan asks for that check, and the run recorded all events.
+    pub event_hash: Option<EventHash>,
 }
 
 /// Which results of a run the caller needs.
@@ -84,6 +87,8 @@ impl RunFolder {
             |event: &Event, observer: &RunObserver| report_parts.observe(event, observer);
 
         let mut fingerprint = Fingerprint::default();
+        let is_compared = run.plan.check_promises == Some(true) && detail == DetailLevel::All;
+        let mut event_hash = is_compared.then(|| EventHash::new(&run.plan));
         let mut simulate = |pass: &mut dyn FnMut(&mut Vec<Event>)| {
             simulate_in_batches(
                 self,
@@ -91,6 +96,9 @@ impl RunFolder {
                 &record.manifest.replay,
                 &mut |events| {
                     fingerprint.add(events, detail);
+                    if let Some(event_hash) = &mut event_hash {
+                        event_hash.add(events);
+                    }
                     pass(events);
                 },
             )
@@ -138,6 +146,7 @@ impl RunFolder {
                 .map(ExampleCollector::end)
                 .unwrap_or_default(),
             has_recordings,
+            event_hash,
         };
         Ok((ended, computed))
     }

@@ -45,14 +45,10 @@ pub(super) fn run(
     record.history = options.history.unwrap_or(HistoryRetention::Kept);
     record.asked_figures = lean::asked_figures(&run.facts, &run.plan, run.backend);
 
-    // Promises are checked against the files.
-    let needs = if run.plan.checks_promises() {
-        NeededResults::History
-    } else {
-        NeededResults::Report
-    };
     let end = execute_and_summarise(
-        &mut |context, folder, record| backend.execute(context, folder, record, needs),
+        &mut |context, folder, record| {
+            backend.execute(context, folder, record, NeededResults::Report)
+        },
         &folder,
         &record,
         &options.out,
