@@ -21,6 +21,7 @@
 //! comes before the last one too.
 
 mod pasts;
+mod sequential;
 mod sessions;
 
 use super::budget::{Budget, UnknownReason};
@@ -135,6 +136,12 @@ pub fn check(recording: &Recording, initial: &Value, budget: &mut Budget<'_>) ->
         Ok(sessions) => sessions,
         Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
     };
+    // The search for patterns takes time and memory for every pair of an operation and a process. Most correct recordings can do without.
+    match sequential::is_shown(recording, &sessions, budget) {
+        Ok(true) => return CausalReport::uniform(Consistency::from_search(Ok(None))),
+        Ok(false) => {}
+        Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
+    }
     let causal_pasts = match check_cc(&sessions, budget) {
         Ok(Ok(causal_pasts)) => causal_pasts,
         // A violation of CC violates CCv and CM as well.

@@ -6,7 +6,9 @@
 
 use super::sessions::{ReadsFrom, Sessions};
 use crate::budget::{Budget, UnknownReason};
-use std::collections::{BTreeMap, VecDeque};
+use foldhash::fast::FixedState;
+use smallvec::SmallVec;
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 /// A vector clock for every operation, which tells which operations come before it.
 pub(super) struct CausalPasts {
@@ -18,6 +20,9 @@ pub(super) struct CausalPasts {
 
 /// A cycle of operations: each comes before the next, and the last before the first.
 pub(super) type Cycle = Vec<u32>;
+
+/// The numbers of some operations, which are mostly few.
+type Numbers = SmallVec<[u32; 4]>;
 
 impl CausalPasts {
     /// Computes the causal past of each operation from program order, reads-from and the pairs of writes in `before`. If the vector
@@ -80,7 +85,7 @@ impl CausalPasts {
         let mut order = Vec::new();
         let mut states = vec![VisitState::New; sessions.len()];
         // The operations being visited, each with its predecessors still to visit.
-        let mut open: Vec<(u32, Vec<u32>)> = Vec::new();
+        let mut open: Vec<(u32, Numbers)> = Vec::new();
         for root in (0..sessions.len() as u32).filter(is_within) {
             if states[root as usize] == VisitState::New {
                 states[root as usize] = VisitState::Open;
@@ -113,13 +118,24 @@ impl CausalPasts {
 /// Pairs of writes to one key that must be in a certain order to explain the reads. A pair is left out if the causal order already has it.
 #[derive(Default)]
 pub(super) struct WriteOrder {
-    /// For each write, the writes that must come before it.
-    earlier: BTreeMap<u32, Vec<u32>>,
+    /// For each write, the operations that must come before it.
+    earlier: HashMap<u32, Numbers, FixedState>,
     /// The number of pairs in `earlier`.
     count: usize,
 }
 
 impl WriteOrder {
+    /// The order in which the first of each pair comes before the second, which is a write. The first may also be a read. No pair may
+    /// occur twice.
+    pub(super) fn of_pairs(pairs: impl Iterator<Item = (u32, u32)>) -> Self {
+        let mut order = Self::default();
+        for (earlier, write) in pairs {
+            order.earlier.entry(write).or_default().push(earlier);
+            order.count += 1;
+        }
+        order
+    }
+
     /// Adds the pairs that a read implies: every other write of its key in the read's past comes before the write that it returned.
     ///
     /// Only each process's last such write is added, because program order already puts its earlier writes before that one.
@@ -144,9 +160,9 @@ impl WriteOrder {
         }
     }
 
-    /// The writes that must come before the write `later`.
+    /// The operations that must come before the write `later`.
     pub(super) fn of(&self, later: u32) -> &[u32] {
-        self.earlier.get(&later).map_or(&[], Vec::as_slice)
+        self.earlier.get(&later).map_or(&[], Numbers::as_slice)
     }
 
     /// The number of pairs recorded so far.

@@ -4,7 +4,7 @@ use super::{Pattern, Violation};
 use crate::budget::{Budget, UnknownReason};
 use crate::recording::{RecordedOperation, Recording, Value};
 use foldhash::fast::FixedState;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::HashMap;
 use tidemark_core::event::Outcome;
 
 /// The reads and writes of a recording, grouped by process. An operation's *number* is its index in `nodes`.
@@ -15,6 +15,8 @@ pub(super) struct Sessions {
     sessions: Vec<Vec<u32>>,
     /// For each key, the sessions that wrote it.
     writes: Vec<Vec<Writer>>,
+    /// For each key and each session that wrote it, the index among the key's `writes`.
+    writer_indices: HashMap<(u32, u32), usize, FixedState>,
     /// The first read of a value that nobody wrote, as its index in the recording.
     pub(super) thin_air_read: Option<usize>,
 }
@@ -52,16 +54,19 @@ struct Writer {
 
 /// Finds the write that wrote a given value to a given key.
 struct WritesByValue<'a> {
-    /// The number of each key.
-    keys: HashMap<&'a str, u32, FixedState>,
+    /// The number of each operation's key, in the order of the recording.
+    keys: Vec<u32>,
+    key_count: usize,
     /// For each key number and value, the write's index in the recording.
     indices: HashMap<(u32, &'a Value), usize, FixedState>,
 }
 
 /// Where the values that reads returned came from. Operations are given as indices in the recording.
 struct ReadSources {
-    /// The writes whose value some read returned.
-    observed_writes: BTreeSet<usize>,
+    /// For each operation, the write whose value it returned, if any.
+    returned_writes: Vec<Option<usize>>,
+    /// For each operation, whether it is a write whose value some read returned.
+    is_observed: Vec<bool>,
     /// The first read of a value that nobody wrote.
     thin_air_read: Option<usize>,
 }
@@ -73,29 +78,30 @@ impl<'a> WritesByValue<'a> {
         initial: &Value,
         budget: &mut Budget<'_>,
     ) -> Result<Self, UnknownReason> {
-        let mut keys: HashMap<&str, u32, FixedState> = HashMap::default();
+        let mut key_numbers: HashMap<&str, u32, FixedState> = HashMap::default();
+        let mut keys = Vec::with_capacity(recording.operations.len());
         let mut indices = HashMap::default();
         for (index, operation) in recording.operations.iter().enumerate() {
             budget.spend(1)?;
-            let next = keys.len() as u32;
-            let key = *keys.entry(&*operation.key).or_insert(next);
+            let next = key_numbers.len() as u32;
+            let key = *key_numbers.entry(&*operation.key).or_insert(next);
+            keys.push(key);
             if let Some(value) = operation.written()
                 && (value == initial || indices.insert((key, value), index).is_some())
             {
                 return Err(UnknownReason::ValueRepeats(operation.line));
             }
         }
-        Ok(Self { keys, indices })
+        Ok(Self {
+            keys,
+            key_count: key_numbers.len(),
+            indices,
+        })
     }
 
-    /// The number of an operation's key.
-    fn key_of(&self, operation: &RecordedOperation) -> u32 {
-        self.keys[&*operation.key]
-    }
-
-    /// The index of the write that wrote `value` to the key of `read`.
-    fn find(&self, read: &RecordedOperation, value: &Value) -> Option<usize> {
-        self.indices.get(&(self.key_of(read), value)).copied()
+    /// The index of the write that wrote `value` to the key of the operation with the index `read`.
+    fn find(&self, read: usize, value: &Value) -> Option<usize> {
+        self.indices.get(&(self.keys[read], value)).copied()
     }
 
     /// Matches every read with the write whose value it returned. Fails if a read returned siblings.
@@ -105,17 +111,18 @@ impl<'a> WritesByValue<'a> {
         initial: &Value,
         budget: &mut Budget<'_>,
     ) -> Result<ReadSources, UnknownReason> {
-        let mut observed_writes = BTreeSet::new();
+        let mut returned_writes = vec![None; self.keys.len()];
+        let mut is_observed = vec![false; self.keys.len()];
         let mut thin_air_read = None;
         for (index, operation) in recording.operations.iter().enumerate() {
             budget.spend(1)?;
             let Some(value) = operation.returned().filter(|value| *value != initial) else {
                 continue;
             };
-            let is_known =
-                |value: &Value| value == initial || self.find(operation, value).is_some();
-            if let Some(write) = self.find(operation, value) {
-                observed_writes.insert(write);
+            let is_known = |value: &Value| value == initial || self.find(index, value).is_some();
+            if let Some(write) = self.find(index, value) {
+                returned_writes[index] = Some(write);
+                is_observed[write] = true;
             } else if value.is_siblings(is_known) {
                 return Err(UnknownReason::Siblings(operation.line));
             } else if thin_air_read.is_none() {
@@ -123,7 +130,8 @@ impl<'a> WritesByValue<'a> {
             }
         }
         Ok(ReadSources {
-            observed_writes,
+            returned_writes,
+            is_observed,
             thin_air_read,
         })
     }
@@ -138,34 +146,36 @@ impl Sessions {
     ) -> Result<Self, UnknownReason> {
         let writes = WritesByValue::new(recording, initial, budget)?;
         let ReadSources {
-            observed_writes,
+            returned_writes,
+            is_observed,
             thin_air_read,
         } = writes.match_reads(recording, initial, budget)?;
 
         let mut sessions = Self {
             nodes: Vec::new(),
             sessions: Vec::new(),
-            writes: (0..writes.keys.len()).map(|_| Vec::new()).collect(),
+            writes: (0..writes.key_count).map(|_| Vec::new()).collect(),
+            writer_indices: HashMap::default(),
             thin_air_read,
         };
 
         // A write of unknown outcome counts only if a read returned its value.
         let is_relevant = |index: usize, operation: &RecordedOperation| {
             let is_write = operation.written().is_some()
-                && (operation.outcome == Outcome::Ok || observed_writes.contains(&index));
+                && (operation.outcome == Outcome::Ok || is_observed[index]);
             is_write || operation.returned().is_some()
         };
         let relevant_operations = || {
             let operations = recording.operations.iter().enumerate();
             operations.filter(|(index, operation)| is_relevant(*index, operation))
         };
-        let mut last_of_process = BTreeMap::new();
+        let mut last_of_process: HashMap<u64, usize, FixedState> = HashMap::default();
         for (index, operation) in relevant_operations() {
             budget.spend(1)?;
             last_of_process.insert(operation.process, index);
         }
-        let mut session_of_process: BTreeMap<u64, u32> = BTreeMap::new();
-        let mut numbers: HashMap<usize, u32, FixedState> = HashMap::default();
+        let mut session_of_process: HashMap<u64, u32, FixedState> = HashMap::default();
+        let mut numbers = vec![0; recording.operations.len()];
         for (index, operation) in relevant_operations() {
             budget.spend(1)?;
             let source = if operation.written().is_some() {
@@ -187,17 +197,13 @@ impl Sessions {
             } else {
                 own_session
             };
-            let number = sessions.push(index, session, writes.key_of(operation), source, previous);
-            numbers.insert(index, number);
+            numbers[index] = sessions.push(index, session, writes.keys[index], source, previous);
         }
 
         // A read may start before the write that it returns, so reads are linked to writes only once all operations have numbers.
         for node in &mut sessions.nodes {
-            let operation = &recording.operations[node.index];
-            let value = operation.returned().filter(|value| *value != initial);
-            let write = value.and_then(|value| writes.find(operation, value));
-            if let Some(write) = write {
-                node.source = ReadsFrom::Write(numbers[&write]);
+            if let Some(write) = returned_writes[node.index] {
+                node.source = ReadsFrom::Write(numbers[write]);
             }
         }
         Ok(sessions)
@@ -232,13 +238,15 @@ impl Sessions {
         });
         if source == ReadsFrom::Itself {
             let writers = &mut self.writes[key as usize];
-            match writers.iter_mut().find(|writer| writer.session == session) {
-                Some(writer) => writer.places.push(place),
-                None => writers.push(Writer {
-                    session,
-                    places: vec![place],
-                }),
-            }
+            let writer = self
+                .writer_indices
+                .entry((key, session))
+                .or_insert_with(|| {
+                    let places = Vec::new();
+                    writers.push(Writer { session, places });
+                    writers.len() - 1
+                });
+            writers[*writer].places.push(place);
         }
         number
     }
@@ -249,6 +257,11 @@ impl Sessions {
 
     pub(super) fn len(&self) -> usize {
         self.nodes.len()
+    }
+
+    /// The number of keys.
+    pub(super) fn keys(&self) -> usize {
+        self.writes.len()
     }
 
     /// The number of sessions.

@@ -1,6 +1,6 @@
 //! Causal consistency: the checker agrees with the definitions of the bad patterns, and with the paper on its own histories.
 
-use crate::checkers::random::law;
+use crate::checkers::random::{Shape, drafts, law, register};
 use crate::checkers::script::{Story, stories};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -304,7 +304,7 @@ fn bad_patterns_are_those_of_the_definition() {
     }
 }
 
-/// If this fails, `check` calls a history linearizable, and in the next line not causal.
+/// If this fails, `check` calls a history linearizable, and in the next line not causal, or it needs a search to tell.
 #[test]
 fn a_linearizable_history_is_causal() {
     // A third of the outcomes are unknown, and processes go on after them.
@@ -326,9 +326,7 @@ fn a_linearizable_history_is_causal() {
         if report.valid != Verdict::True {
             return Ok(());
         }
-        for (name, consistency) in checked(&recording, &Value::Nil).kinds() {
-            prop_assert_eq!(consistency.verdict, Verdict::True, "{}", name);
-        }
+        prop_assert!(is_causal_without_search(&recording, &Value::Nil));
 
         // Count the histories that are causal only because a write took effect after its process had gone on.
         for operation in &mut recording.operations {
@@ -341,6 +339,45 @@ fn a_linearizable_history_is_causal() {
         Ok(())
     });
     assert!(with_late_writes.get() > 100, "{with_late_writes:?}");
+}
+
+/// True if all three levels are shown to hold without memory for the pasts of the operations.
+fn is_causal_without_search(recording: &Recording, initial: &Value) -> bool {
+    let mut never = || false;
+    let report = check(recording, initial, &mut Budget::new(0, &mut never));
+    let mut kinds = report.kinds().into_iter();
+    kinds.all(|(_, consistency)| consistency.verdict == Verdict::True)
+}
+
+/// If this fails, a correct history with concurrent operations and timeouts takes minutes to check. Or a history counts as causal because
+/// it is linearizable, although equal or overlapping times hide the order of a process's operations.
+#[test]
+fn linearizability_saves_the_search_but_does_not_replace_it() {
+    let shape = Shape {
+        most: 12,
+        span: 8,
+        length: 4,
+        wrong: 0.05,
+    };
+    let (initial, tally, not_causal) = (Value::Integer(0), Tally::default(), Cell::new(0));
+    let model = Model::new("register", Some(initial.clone())).unwrap();
+    law(4_000, &drafts(shape), |drafts| {
+        let mut recording = register(&drafts);
+        let mut never = || false;
+        let mut budget = Budget::new(usize::MAX, &mut never);
+        let report = tidemark_checker::check(&recording, &model, &mut budget).unwrap();
+        let is_linearizable = report.valid == Verdict::True;
+        // So far, each operation has a process of its own.
+        prop_assert!(!is_linearizable || is_causal_without_search(&recording, &initial));
+
+        for operation in &mut recording.operations {
+            operation.process %= 2;
+        }
+        let is_broken = checked(&recording, &initial).cc.verdict == Verdict::False;
+        not_causal.set(not_causal.get() + u32::from(is_linearizable && is_broken));
+        agrees(&recording, &initial, &tally)
+    });
+    assert!(not_causal.get() > 100, "{not_causal:?}");
 }
 
 #[derive(Default)]

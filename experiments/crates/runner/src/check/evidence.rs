@@ -56,17 +56,18 @@ pub(super) fn tied_reads(history: &ParsedHistory, format: &Format) -> u64 {
         return 0;
     }
     let operations = &history.recording.operations;
-    let mut writers = BTreeMap::<_, Vec<_>>::new();
-    for write in operations.iter().filter(|operation| has_written(operation)) {
-        writers
-            .entry((write.end, &write.key))
-            .or_default()
-            .push(write.process);
-    }
-    let tied = operations.iter().filter(|read| {
-        let mut writers = writers.get(&(read.start, &read.key)).into_iter().flatten();
-        has_result(read) && writers.any(|writer| *writer != read.process)
-    });
+    let mut writes = Vec::from_iter(operations.iter().filter(|operation| has_written(operation)));
+    writes.sort_by_key(|write| (write.end, &write.key));
+    let tied = operations
+        .iter()
+        .filter(|read| has_result(read))
+        .filter(|read| {
+            let start = (read.start, &read.key);
+            let earlier = writes.partition_point(|write| (write.end, &write.key) < start);
+            let later = writes[earlier..].iter();
+            let mut tied = later.take_while(|write| (write.end, &write.key) == start);
+            tied.any(|write| write.process != read.process)
+        });
     tied.count() as u64
 }
 

@@ -78,7 +78,9 @@ impl<'a, T> Fields<'a, T> {
 /// True if two field names differ at most in letter case, separators and quotes, like `start_ns` and `StartNs`.
 fn is_same_name(first: &str, second: &str) -> bool {
     fn letters(name: &str) -> impl Iterator<Item = u8> {
-        let letters = name.bytes().filter(|byte| !b"_-: \"".contains(byte));
+        let letters = name
+            .bytes()
+            .filter(|byte| !matches!(byte, b'_' | b'-' | b':' | b' ' | b'"'));
         letters.map(|byte| byte.to_ascii_lowercase())
     }
     letters(first).eq(letters(second))
