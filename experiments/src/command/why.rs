@@ -140,7 +140,12 @@ pub(super) fn explain(run: &Path, operation: Option<StorySubject>) -> anyhow::Re
     }
     let operation = match operation {
         Some(operation) => operation,
-        None => default_operation(events().class(ErrorClass::File)?, plan)
+        None => (replay.as_ref())
+            .map_or_else(
+                || folder.events_without_messages(&record),
+                Replay::events_without_messages,
+            )
+            .and_then(|events| default_operation(events, plan))
             .class(ErrorClass::File)?
             .map(StorySubject::Operation)
             .with_context(|| format!("no operation of {} has returned", run.display()))

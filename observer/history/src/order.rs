@@ -4,6 +4,7 @@ use super::migrate::MessageNumbers;
 use super::placements::PlacedKeys;
 use super::row::{HistoryError, RowReader};
 use super::{COLUMNS, FILES, read};
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::time::Duration;
 use std::vec;
@@ -17,9 +18,10 @@ use tidemark_core::event::{Event, EventGap};
 #[derive(Default)]
 pub struct EventReader<'a> {
     tables: Vec<TableCursor<'a>>,
-    /// The events that have been read but may still be preceded by others. They are sorted except for those added since the last sort, so
-    /// sorting again is cheap.
-    waiting: Vec<BufferedEvent>,
+    /// The events that have been read but may still be preceded by others, by their second and their [`rank`]. Each list is nearly sorted,
+    /// which makes it cheap to sort them together.
+    waiting: BTreeMap<(u64, u8), Vec<BufferedEvent>>,
+    skips_messages: bool,
     placed_keys: PlacedKeys,
     message_numbers: MessageNumbers,
     /// Events that place a key on new replicas. They have no time of their own, and wait to take that of the next row of their table.
@@ -53,6 +55,14 @@ impl<'a> EventReader<'a> {
         })
     }
 
+    /// Leaves out the events that say that a message was sent or received, and what its fate was. They are most of a history.
+    #[must_use]
+    pub fn without_messages(mut self) -> Self {
+        self.tables.retain(|table| table.index != FATES);
+        self.skips_messages = true;
+        self
+    }
+
     /// The number of incomplete last lines, in files that have been read to the end.
     pub fn truncated(&self) -> u64 {
         self.truncated
@@ -79,6 +89,9 @@ impl<'a> EventReader<'a> {
             }
             return Ok(());
         };
+        if self.skips_messages && table.index == EVENTS && read::is_message(&row) {
+            return Ok(());
+        }
         let line = row.line();
         let event = read::event(table.index, &mut row);
         let event = event.unwrap_or_else(|error| {
@@ -112,29 +125,38 @@ impl<'a> EventReader<'a> {
         if dates_placements {
             self.date_placements(at);
         }
-        self.waiting.push(buffered);
+        self.hold_back(buffered);
         Ok(())
+    }
+
+    fn hold_back(&mut self, buffered: BufferedEvent) {
+        let SortKey { at, rank, .. } = buffered.order;
+        let list = self.waiting.entry((at.as_secs(), rank)).or_default();
+        list.push(buffered);
     }
 
     /// Gives the time `at` to the waiting events that place a key on new replicas. They have no time of their own, and need one to be
     /// sorted among the other events.
     fn date_placements(&mut self, at: Duration) {
-        for mut placement in self.undated.drain(..) {
+        for mut placement in std::mem::take(&mut self.undated) {
             placement.order.at = at;
-            self.waiting.push(placement);
+            self.hold_back(placement);
         }
     }
 
     /// Moves the events that are more than [`WINDOW`] older than `reached` to `ready`. `None` means that all files have ended, and moves
     /// all.
     fn make_ready(&mut self, reached: Option<Duration>) {
-        let cutoff = reached.map(|reached| reached.saturating_sub(WINDOW));
-        self.waiting.sort_by_key(|waiting| waiting.order);
-        let is_ready =
-            |waiting: &BufferedEvent| cutoff.is_none_or(|cutoff| waiting.order.at < cutoff);
-        let ready_count = self.waiting.partition_point(is_ready);
-        let rest = self.waiting.split_off(ready_count);
-        self.ready = std::mem::replace(&mut self.waiting, rest).into_iter();
+        let cutoff = reached.map_or(Duration::MAX, |reached| reached.saturating_sub(WINDOW));
+        let mut ready = Vec::new();
+        self.waiting.retain(|(second, _), list| {
+            if *second <= cutoff.as_secs() {
+                ready.extend(list.extract_if(.., |waiting| waiting.order.at < cutoff));
+            }
+            !list.is_empty()
+        });
+        ready.sort_by_key(|waiting| waiting.order);
+        self.ready = ready.into_iter();
     }
 }
 
@@ -221,6 +243,8 @@ pub const RANKS: usize = 5;
 pub const EVENTS_RANK: u8 = 2;
 /// The index of `events.csv` in [`FILES`].
 const EVENTS: usize = 1;
+/// The index of `fates.csv` in [`FILES`].
+const FATES: usize = 2;
 /// The index of `faults.csv` in [`FILES`].
 const FAULTS: usize = 3;
 /// An event is held back until every file has been read this far beyond its time, in case an earlier event is still to come.

@@ -29,6 +29,12 @@ pub(super) fn event(table: usize, row: &mut Row<'_>) -> Result<Event, HistoryErr
     PARSERS[table](row)
 }
 
+/// True if a row of `events.csv` says that a message was sent or received.
+pub(super) fn is_message(row: &Row<'_>) -> bool {
+    let event = row.text(const { Column::of(EVENTS, "event") });
+    matches!(event, Ok("sent" | "received"))
+}
+
 /// A row's line number and its parsed content. An error concerns only this row, so the next one can still be read.
 pub(crate) type ParsedRow<T> = Result<(u64, T), HistoryError>;
 

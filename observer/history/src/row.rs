@@ -119,6 +119,7 @@ impl<'a> RowReader<'a> {
             columns: self.columns,
             width: self.width,
             record: &self.record,
+            cells: std::str::from_utf8(self.record.as_slice()).unwrap_or_default(),
             keys: &mut self.keys,
         }))
     }
@@ -198,6 +199,8 @@ pub(super) struct Row<'a> {
     columns: &'static [&'static str],
     width: usize,
     record: &'a ByteRecord,
+    /// The text of all cells, one after the other; empty if it is not UTF-8. Checking that once is much faster than checking each cell.
+    cells: &'a str,
     keys: &'a mut KeyCache,
 }
 
@@ -229,9 +232,15 @@ impl Row<'_> {
     }
 
     /// The text of a cell; empty if the row has no such cell.
+    #[inline]
     pub(super) fn text(&self, column: Column) -> Result<&str, HistoryError> {
-        let cell = self.record.get(column.0).unwrap_or_default();
-        std::str::from_utf8(cell)
+        let range = self.record.range(column.0).unwrap_or_default();
+        (self.cells.get(range)).map_or_else(|| self.text_in_damaged_row(column), Ok)
+    }
+
+    #[cold]
+    fn text_in_damaged_row(&self, column: Column) -> Result<&str, HistoryError> {
+        std::str::from_utf8(self.record.get(column.0).unwrap_or_default())
             .map_err(|error| self.error(format_args!("{} is not text: {error}", self.name(column))))
     }
 

@@ -69,7 +69,13 @@ pub fn count_rows(mut table: File) -> io::Result<u64> {
     let mut is_quoted = false;
     let mut rows = 0;
     while let length @ 1.. = table.read(&mut buffer)? {
-        for byte in &buffer[..length] {
+        // Quotes are rare. Without them, the processor can compare many bytes at once.
+        let block = &buffer[..length];
+        if !is_quoted && !block.contains(&b'"') {
+            rows += block.iter().filter(|byte| **byte == b'\n').count() as u64;
+            continue;
+        }
+        for byte in block {
             is_quoted ^= *byte == b'"';
             rows += u64::from(*byte == b'\n' && !is_quoted);
         }

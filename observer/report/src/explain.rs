@@ -4,6 +4,7 @@
 mod anomaly;
 mod chain;
 mod examples;
+mod excerpt;
 mod first_pass;
 mod heading;
 mod multi_key;
@@ -28,6 +29,7 @@ pub use trace::{KeptHint, StaleReadTrace, StoredPeriod, TraceMessage, completed_
 pub use trace_event::LastReceived;
 pub use wording::named;
 
+use excerpt::Excerpt;
 use first_pass::FirstPass;
 use reasons::{explain_causes, explain_likely_causes, explain_siblings};
 use spread::WriteSpread;
@@ -41,7 +43,8 @@ use tidemark_metrics::cause::{
 };
 use tidemark_metrics::chains::{CausalityResult, DependencyTracker};
 use tidemark_metrics::judge::{
-    ConflictModel, EmptyReadExplanation, Staleness, StalenessJudge, UnjudgedReason, Verdict,
+    ConflictModel, EmptyReadExplanation, Lookahead, Staleness, StalenessJudge, UnjudgedReason,
+    Verdict,
 };
 use tidemark_metrics::messages::MessageTracker;
 use tidemark_stats::lookup::memory;
@@ -89,16 +92,24 @@ where
 {
     // The first pass judges the operation. Only then is it known which write it missed, and so which events belong to its story.
     let mut first_pass = FirstPass::new(subject, view, time_scale, layout);
-    first_pass.read(events()?)?;
-    let Some(explained) = first_pass.take_subject() else {
+    let read_until = first_pass.read(events()?)?;
+    let Some(mut explained) = first_pass.take_subject() else {
         return Ok(None);
     };
 
-    // The second pass collects those events.
-    let mut explanation = ExplanationBuilder::new(&explained.subject, &first_pass.finder);
-    for event in events()? {
-        explanation.observe(&event?);
+    // The second pass collects those events. They also tell how the key was repaired and overwritten after the first pass had stopped.
+    let excerpt = Excerpt::of(&explained.subject, events()?)?;
+    let finder = &mut first_pass.finder;
+    let mut later = (excerpt.events.iter()).skip_while(|event| event.at() <= read_until);
+    let mut lookahead = Lookahead::default();
+    while let Some(event) = lookahead.next(&mut finder.judge, &mut later) {
+        finder.observe(event, [&mut explained]);
     }
+    let mut explanation = ExplanationBuilder::new(&explained.subject, &first_pass.finder);
+    for event in &excerpt.events {
+        explanation.observe(event);
+    }
+    explanation.timeline.advance_to(excerpt.until);
     let causes = explained
         .subject
         .attributions
@@ -203,6 +214,13 @@ struct FoundOperation {
     label: Attribution,
     /// If the read shows an effect before its cause: the chain between them, in words.
     chain: Option<String>,
+}
+
+impl FoundOperation {
+    /// True if `operation` is this one, or the write that it missed.
+    fn is_about(&self, operation: OperationId) -> bool {
+        operation == self.operation.id || Some(operation) == self.missed
+    }
 }
 
 /// First pass over the events: judges reads, and keeps the evidence for their causes.

@@ -1,6 +1,7 @@
 //! Whole runs, small enough to compute every figure by hand.
 
 use crate::script::Script;
+use std::cell::Cell;
 use tidemark_core::event::{DetailLevel, Event, Milestone, OperationKind, Outcome};
 use tidemark_core::id::NodeId;
 use tidemark_history::TableWriter;
@@ -375,6 +376,33 @@ fn a_story_follows_a_write_through_later_writes_and_restarts() {
             "n4 is a replica, but has not reported storing it",
         ]
     );
+}
+
+/// If this fails, `why` judges a whole run to explain one of its first operations, or misses what happened long after that operation.
+#[test]
+fn a_story_reads_the_events_after_its_operation_once() {
+    let others = (1..=100).map(|n| format!("c2.{n} put y {0}..{0}\n", 100 + n));
+    let script = "started 0
+         c1.1 put x 0..2
+         stored 1 n1 x c1.1 Put 1 c1.1
+         c1.2 get x 10..11 on n2
+         c1.3 put x 300..302 from c1.1
+         received 400 - n1 n2 Sweep
+         stored 400 n2 x - Repair 2 c1.3
+         crashed 500 n2
+         "
+    .to_owned();
+    let all = Script::parse(&(script + &String::from_iter(others))).events;
+    let taken = Cell::new(0);
+    let count = |_: &Event| taken.set(taken.get() + 1);
+    let events = || Ok::<_, ()>(all.iter().cloned().inspect(count).map(Ok));
+    let read = "c1.2".parse().unwrap();
+    let told = story(read, ConflictModel::Siblings, 1.0, events);
+    let told = told.unwrap().unwrap();
+    for part in ["at 0.400000 s it got c1.3 (anti-entropy)", "0.500000 s  n2"] {
+        assert!(told.contains(part), "{told}");
+    }
+    assert!(taken.get() < all.len() + 10, "{taken:?} of {}", all.len());
 }
 
 /// If this fails, `why` says that a replica still lacks a delete, although it has the write that took the tombstone's place.

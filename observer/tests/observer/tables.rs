@@ -221,6 +221,18 @@ proptest! {
         prop_assert_eq!(found, events);
     }
 
+    /// If this fails, `why` picks its operation from other events than the history has.
+    #[test]
+    fn only_messages_are_left_out_on_request(mut events in vec(event(), 0..30)) {
+        events.retain(|event| !matches!(event, Event::Placed { .. }));
+        events.sort_by_key(Event::at);
+        let files = written(&events);
+        let (mut expected, _, _) = read(&files).expect("what was written can be read");
+        expected.retain(|event| !matches!(event, Event::Sent { .. } | Event::Received { .. } | Event::Fate(_)));
+        let reader = EventReader::new(files.each_ref().map(|file| &file[..])).unwrap();
+        prop_assert_eq!(Vec::from_iter(reader.without_messages().map(Result::unwrap)), expected);
+    }
+
     #[test]
     fn a_file_may_end_anywhere(events in vec(event(), 1..6), cut in any::<prop::sample::Index>(), table in 0..4_usize) {
         let mut files = written(&events);

@@ -3,6 +3,7 @@
 use super::multi_key::WholeStory;
 use super::{ExplainedOperation, OperationFinder, staleness};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tidemark_core::event::{Event, MultiKeyId, Operation};
 use tidemark_core::id::OperationId;
 use tidemark_metrics::cause::{ClusterLayout, FailureEvidence, FailureReason};
@@ -58,13 +59,23 @@ impl FirstPass {
         }
     }
 
-    /// Reads the run's events to find the operation that the user wants explained.
+    /// Reads the run's events until it has judged the operation that the user wants explained. Returns the time up to which it has read.
     pub(super) fn read<E>(
         &mut self,
         mut events: impl Iterator<Item = Result<Event, E>>,
-    ) -> Result<(), E> {
+    ) -> Result<Duration, E> {
         let mut lookahead = Lookahead::default();
+        let mut read_until = Duration::ZERO;
+        let mut is_judged = false;
         while let Some(event) = lookahead.try_next(&mut self.finder.judge, &mut events)? {
+            if event.at() > read_until {
+                // The instant is read to its end, because what made an operation fail may come after it. That a store reports nothing
+                // itself is certain only at the end of the run.
+                if is_judged && !self.finder.is_black_box() {
+                    break;
+                }
+                read_until = event.at();
+            }
             let verdict = self.finder.observe(&event, self.found.values_mut());
             let failures = self.failures.observe(&event, self.finder.messages.latest());
             self.note_failures(failures);
@@ -76,10 +87,11 @@ impl FirstPass {
                 if let Some(whole) = self.parts.add(operation) {
                     self.judge_whole(&whole);
                 }
+                is_judged = operation.part_of.is_none() || self.whole.is_some();
             }
         }
         self.note_failures(self.failures.pending());
-        Ok(())
+        Ok(read_until)
     }
 
     /// Takes out the operation whose messages the explanation follows. `None` if the run does not contain it.

@@ -129,11 +129,6 @@ impl<'a> TimelineBuilder<'a> {
             .chain(unanswered)
     }
 
-    /// True if `operation` is the one that is being explained, or the write that it missed.
-    fn is_about(&self, operation: OperationId) -> bool {
-        operation == self.subject.operation.id || Some(operation) == self.subject.missed
-    }
-
     /// True if `node` answered the operation, or was asked and did not serve it.
     fn is_involved(&self, node: NodeId) -> bool {
         let operation = &self.subject.operation;
@@ -157,7 +152,7 @@ impl<'a> TimelineBuilder<'a> {
 
     /// Processes the next event of the run, and adds a line to the timeline if the event helps to explain the operation.
     pub(super) fn observe(&mut self, event: &Event) {
-        self.advance_time(event);
+        self.advance_to(time_reached(event));
         self.track_machines(event);
         self.last_received.observe(event);
         if let Some(spread) = &mut self.spread {
@@ -167,28 +162,32 @@ impl<'a> TimelineBuilder<'a> {
             return self.observe_message(event, &message);
         }
         match event {
-            Event::Invoked(invocation) if self.is_about(invocation.id) => self.begin(invocation),
-            Event::Returned(operation) if self.is_about(operation.id) => self.end(operation),
+            Event::Invoked(invocation) if self.subject.is_about(invocation.id) => {
+                self.begin(invocation)
+            }
+            Event::Returned(operation) if self.subject.is_about(operation.id) => {
+                self.end(operation)
+            }
             Event::Stored(stored) if stored.key == self.subject.operation.key => self.store(stored),
             Event::Refused {
                 at,
                 node,
                 operation,
                 reason,
-            } if self.is_about(*operation) => {
+            } if self.subject.is_about(*operation) => {
                 let what = format!("{operation}  {node} refuses: {reason}");
                 self.add_line(*at, (Some(*operation), Step::Other), what);
             }
             Event::Upkeep(upkeep)
                 if upkeep.kind == MaintenanceKind::MessageExpired
-                    && self.is_about(upkeep.operation) =>
+                    && self.subject.is_about(upkeep.operation) =>
             {
                 let (operation, node, age_ms) = (upkeep.operation, upkeep.node, upkeep.count);
                 let what =
                     format!("{operation}  {node} drops a message that seems {age_ms} ms old");
                 self.add_line(upkeep.at, (Some(operation), Step::Other), what);
             }
-            Event::Upkeep(upkeep) if self.is_about(upkeep.operation) => {
+            Event::Upkeep(upkeep) if self.subject.is_about(upkeep.operation) => {
                 self.add_maintenance_line(upkeep)
             }
             Event::Fault(span) => {
@@ -216,7 +215,7 @@ impl<'a> TimelineBuilder<'a> {
         } = message.id;
         let subject = self.subject.operation.id;
         match *event {
-            Event::Sent { at, operation, .. } if self.is_about(operation) => {
+            Event::Sent { at, operation, .. } if self.subject.is_about(operation) => {
                 let shown = ShownMessage {
                     line: self.lines.len(),
                     reactions: Vec::new(),
@@ -239,7 +238,12 @@ impl<'a> TimelineBuilder<'a> {
                     self.add_line(record.at, (Some(subject), Step::Other), what);
                 }
             }
-            Event::Fate(ref record) if message.operations.iter().any(|id| self.is_about(*id)) => {
+            Event::Fate(ref record)
+                if message
+                    .operations
+                    .iter()
+                    .any(|id| self.subject.is_about(*id)) =>
+            {
                 let fate = self.describe_fate(record);
                 if let Some(shown) = self.shown.get_mut(&message.id) {
                     shown.arrival = record.arrival().filter(|_| !self.down.contains(&to));
@@ -247,7 +251,7 @@ impl<'a> TimelineBuilder<'a> {
                     self.lines[shown.line].text += &format!(" {fate}");
                 }
             }
-            Event::Received { at, operation, .. } if self.is_about(operation) => {
+            Event::Received { at, operation, .. } if self.subject.is_about(operation) => {
                 if method.answers().is_some() && operation == subject {
                     self.unanswered.remove(&from);
                 }
@@ -262,13 +266,7 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     /// Records how far the run has progressed.
-    fn advance_time(&mut self, event: &Event) {
-        let reached = match event {
-            Event::Returned(operation) => operation.returned,
-            Event::Stored(stored) => stored.at,
-            Event::Milestone { at, .. } => *at,
-            _ => self.until,
-        };
+    pub(super) fn advance_to(&mut self, reached: Duration) {
         self.until = self.until.max(reached);
     }
 
@@ -423,7 +421,7 @@ impl<'a> TimelineBuilder<'a> {
             && *versions != [OperationId::NONE];
         let is_news = (brings_missed_write || returned.is_some()) && self.is_involved(*node);
         let is_arrival = (self.spread.as_mut()).is_some_and(|spread| spread.store(stored, from));
-        let has_line = is_found || is_news || is_arrival || self.is_about(stored.operation);
+        let has_line = is_found || is_news || is_arrival || self.subject.is_about(stored.operation);
         let cause = self.last_received.cause(stored);
         if let Some(shown) = cause.and_then(|cause| self.shown.get_mut(&cause)) {
             shown.reactions.extend(has_line.then_some(self.lines.len()));
@@ -443,6 +441,14 @@ impl<'a> TimelineBuilder<'a> {
         let t = staleness(self.subject.verdict).map_or(Duration::ZERO, |stale| stale.t);
         let since = operation.invoked.saturating_sub(t + LEAD);
         span.from <= operation.returned && since <= span.until
+    }
+}
+
+/// The time that the run has certainly reached, going by this event; 0 if the event does not tell.
+pub(super) fn time_reached(event: &Event) -> Duration {
+    match event {
+        Event::Returned(_) | Event::Stored(_) | Event::Milestone { .. } => event.at(),
+        _ => Duration::ZERO,
     }
 }
 

@@ -5,6 +5,7 @@ use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_harness::backend::RunContext;
 use tidemark_harness::run_dir::RunManifest;
@@ -42,7 +43,7 @@ impl Replay {
         plan.events = DetailLevel::All;
         plan.find_trace(folder.path())?;
         let replay = Self::trusted(&plan);
-        let mut batches = replay.batches()?;
+        let mut batches = replay.batches(MessageFilter::All)?;
         let mut fingerprint = Fingerprint::default();
         while let Some(events) = batches.next()? {
             fingerprint.add(events, hashed_detail);
@@ -84,7 +85,19 @@ impl Replay {
 
     /// The run's events, simulated lazily. Events with the same time come in the order that they have in the history's files.
     pub fn events(&self) -> anyhow::Result<RunEvents> {
-        let mut batches = self.batches()?;
+        self.events_with(MessageFilter::All)
+    }
+
+    /// Like [`Self::events`], but faster, because nearly all events about messages are left out.
+    pub fn events_without_messages(&self) -> anyhow::Result<RunEvents> {
+        self.events_with(MessageFilter::Few {
+            is_reported: |_| false,
+            late: Duration::MAX,
+        })
+    }
+
+    fn events_with(&self, messages: MessageFilter) -> anyhow::Result<RunEvents> {
+        let mut batches = self.batches(messages)?;
         let mut ready = VecDeque::new();
         let mut moment = Vec::<Event>::new();
         Ok(Box::new(std::iter::from_fn(move || {
@@ -109,9 +122,9 @@ impl Replay {
         })))
     }
 
-    fn batches(&self) -> anyhow::Result<EventBatches> {
+    fn batches(&self, messages: MessageFilter) -> anyhow::Result<EventBatches> {
         Ok(EventBatches {
-            simulation: Some(Simulation::new(&self.0, MessageFilter::All)?),
+            simulation: Some(Simulation::new(&self.0, messages)?),
             pace: EventCount::default(),
             events: Vec::new(),
         })
@@ -128,6 +141,12 @@ impl RunFolder {
     /// The events in the files of the run's history.
     pub fn events(&self, record: &RunManifest) -> anyhow::Result<RunEvents> {
         let events = EventReader::new(self.history(record)?)?;
+        Ok(Box::new(events.map(|event| Ok(event?))))
+    }
+
+    /// Like [`Self::events`], but faster, because the events about messages are left out.
+    pub fn events_without_messages(&self, record: &RunManifest) -> anyhow::Result<RunEvents> {
+        let events = EventReader::new(self.history(record)?)?.without_messages();
         Ok(Box::new(events.map(|event| Ok(event?))))
     }
 }
