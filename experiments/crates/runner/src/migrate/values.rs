@@ -14,10 +14,11 @@ use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 
 /// Gives `values` every figure of the run in `folder`.
 pub(super) fn upgrade(folder: &Path, figures: &mut Json) -> anyhow::Result<()> {
-    let (Some(_), Ok(mut values)) = (
-        figures.get("lifecycle"),
-        serde_json::from_value::<Vec<NamedValue>>(figures["values"].clone()),
-    ) else {
+    if figures.get("lifecycle").is_none() {
+        return Ok(());
+    }
+    let Ok(mut values) = serde_json::from_value::<Vec<NamedValue>>(figures["values"].clone())
+    else {
         return Ok(());
     };
     let rows = stored_rows(folder)?;

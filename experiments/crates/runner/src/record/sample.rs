@@ -22,16 +22,27 @@ impl RunFolder {
         } else if let Some(rows) = migrate::summary_rows(self, record)? {
             RunSummary::of_rows(rows, &histograms, record.plan.time_scale)
         } else {
-            doubts::summary(&self.figures()?, &histograms, record.plan.time_scale)
+            let figures = self.figures_of(record)?;
+            doubts::summary(&figures, &histograms, record.plan.time_scale)
         };
         self.with_timeline(with_plan(sample.with_context(path)?, &record.plan))
     }
 
+    /// Like [`Self::figures`], but a run of today's format skips the upgrade, which takes longer than reading the file.
+    fn figures_of(&self, record: &RunManifest) -> anyhow::Result<Figures> {
+        let is_current = record.manifest.format == migrate::FORMAT;
+        match is_current.then(|| self.0.read_json("metrics.json")) {
+            Some(Ok(figures)) => Ok(figures),
+            Some(Err(_)) | None => self.figures(),
+        }
+    }
+
     /// Adds the run's stored timeline, if it has one, to `sample`.
     fn with_timeline(&self, sample: RunSummary) -> anyhow::Result<RunSummary> {
-        let Some(bins) = self.read_if_there::<timeline::Timeline>(timeline::FILE)? else {
+        if !self.path().join(timeline::FILE).exists() {
             return Ok(sample);
-        };
+        }
+        let bins: timeline::Timeline = self.0.read_json(timeline::FILE)?;
         anyhow::ensure!(
             bins.format <= timeline::FORMAT,
             "{} has a {} of a newer version",
