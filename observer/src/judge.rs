@@ -43,6 +43,7 @@ mod answers;
 mod behind;
 mod contexts;
 mod gaps;
+mod located;
 mod lookahead;
 mod order;
 mod past;
@@ -53,6 +54,7 @@ mod verdict;
 mod writes;
 
 pub(crate) use behind::VersionsWithAncestors;
+pub(crate) use located::LocatedWrite;
 pub use lookahead::Lookahead;
 pub(crate) use order::{Moment, precedes};
 pub use unjudged::UnjudgedReason;
@@ -64,13 +66,12 @@ pub use writes::{
 use answers::{RecentAnswers, ReturnedVersions};
 use bytes::Bytes;
 use smallvec::SmallVec;
-use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
-use writes::{AnswerVersions, KeyWrites};
+use writes::{AbsentWrites, AnswerVersions, KeyWrites};
 
 /// What the store does with concurrent writes, which decides what a read must return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -96,10 +97,8 @@ pub struct StalenessJudge {
 
     /// The session guarantees that the last event kept or broke, if it was a read.
     guarantees: SessionGuarantees,
-    /// The complete writes that the last event missed if it was a read, each with the time of its completion.
-    missed: Vec<(OperationId, Duration)>,
-    /// The writes that the last read neither returned nor superseded, whether or not they were complete.
-    lacked: Vec<OperationId>,
+    /// What the answer lacked, if the last event was a read.
+    absent: AbsentWrites,
     /// Why the last read was not judged.
     unjudged: Option<UnjudgedReason>,
     /// True if the last read returned a version whose write is not in the history.
@@ -152,8 +151,7 @@ impl StalenessJudge {
             answers: RecentAnswers::new(operations),
             ignores_sessions: false,
             guarantees: SessionGuarantees::default(),
-            missed: Vec::new(),
-            lacked: Vec::new(),
+            absent: AbsentWrites::default(),
             unjudged: None,
             read_unknown_version: false,
             excuse: EmptyReadExplanation::Needless,
@@ -178,8 +176,8 @@ impl StalenessJudge {
     /// Processes the next event of the run. Returns a verdict if the event is a successful read by the measured workload.
     pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
         self.guarantees = SessionGuarantees::default();
-        self.missed.clear();
-        self.lacked.clear();
+        self.absent.clear_missed();
+        self.absent.lacked.clear();
         self.unjudged = None;
         match event {
             Event::Invoked(invocation) => {
@@ -229,7 +227,7 @@ impl StalenessJudge {
         // The unknown write may have superseded anything, so the read cannot be said to have missed a write.
         if versions.has_unmatched {
             self.guarantees = SessionGuarantees::default();
-            self.missed.clear();
+            self.absent.clear_missed();
         }
 
         self.record_read(key, read, versions);
@@ -243,7 +241,7 @@ impl StalenessJudge {
 
         // This comes first because it changes the key's state: a delete that timed out can explain only one empty answer.
         let excuse = writes.excuse_empty_read(read, &answer);
-        let findings = writes.judge(read, &answer, &excuse, &mut self.missed, &mut self.lacked);
+        let findings = writes.judge(read, &answer, &excuse, &mut self.absent);
         self.excuse = excuse.explanation;
         self.guarantees = findings.guarantees;
 
@@ -260,7 +258,7 @@ impl StalenessJudge {
 
         // The other findings rest on the same incomplete history as the verdict.
         self.guarantees = SessionGuarantees::default();
-        self.missed.clear();
+        self.absent.clear_missed();
         self.excuse = EmptyReadExplanation::Needless;
         Verdict::Unmatched
     }

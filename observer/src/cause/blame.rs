@@ -23,13 +23,7 @@ impl Evidence {
         read: &Operation,
         missed: &[(OperationId, Duration)],
     ) -> (Attribution, Option<NodeId>) {
-        let mut newest = missed.to_vec();
-        if newest.len() > MAX_EXAMINED_WRITES {
-            newest.select_nth_unstable_by_key(MAX_EXAMINED_WRITES - 1, |(id, finish)| {
-                (Reverse(*finish), *id)
-            });
-            newest.truncate(MAX_EXAMINED_WRITES);
-        }
+        let newest = newest_of(missed);
         let cause_per_replica = read.answered.iter().filter_map(|node| {
             let cause_per_write = newest.iter().map(|write| self.blame(read, *write, *node));
             Some((cause_per_write.reduce(Attribution::and)?, Some(*node)))
@@ -321,5 +315,45 @@ impl Evidence {
     }
 }
 
+/// The [`MAX_EXAMINED_WRITES`] writes that finished last, in any order.
+fn newest_of(writes: &[(OperationId, Duration)]) -> Vec<(OperationId, Duration)> {
+    let Some(spare) = writes.len().checked_sub(MAX_EXAMINED_WRITES) else {
+        return writes.to_vec();
+    };
+    // The list is nearly sorted, one way or the other. So one of its ends gives a time that rules out nearly all other writes.
+    let ends = [&writes[..MAX_EXAMINED_WRITES], &writes[spare..]];
+    let earliest = ends.map(|end| end.iter().map(|(_, finish)| *finish).min());
+    let bound = earliest.into_iter().flatten().max().unwrap_or_default();
+    let candidates = writes.iter().filter(|(_, finish)| *finish >= bound);
+    let mut newest = Vec::from_iter(candidates.copied());
+    newest.select_nth_unstable_by_key(MAX_EXAMINED_WRITES - 1, |(id, finish)| {
+        (Reverse(*finish), *id)
+    });
+    newest.truncate(MAX_EXAMINED_WRITES);
+    newest
+}
+
 /// Of the writes that a read missed, only this many of the newest are examined.
 const MAX_EXAMINED_WRITES: usize = 100;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        /// If this fails, the cause of a very stale read is sought among other writes than the newest.
+        #[test]
+        fn the_examined_writes_are_the_newest(finishes in vec(0_u64..200, 0..300)) {
+            let writes = finishes.into_iter().zip(1..);
+            let mut writes = Vec::from_iter(writes.map(|(ms, id)| (OperationId::from_bits(id), Duration::from_millis(ms))));
+            let mut newest = newest_of(&writes);
+            for list in [&mut writes, &mut newest] {
+                list.sort_by_key(|(id, finish)| (Reverse(*finish), *id));
+            }
+            writes.truncate(MAX_EXAMINED_WRITES);
+            prop_assert_eq!(newest, writes);
+        }
+    }
+}

@@ -57,6 +57,7 @@ pub(super) struct Completion {
 }
 
 /// True if one operation had finished when another began. At equal times, only operations of the same client are ordered.
+#[inline]
 pub(crate) fn precedes(finished: Moment, begun: Moment) -> bool {
     if finished.at != begun.at {
         return finished.at < begun.at;

@@ -47,7 +47,12 @@ impl StalenessJudge {
     /// If the last event was a stale read: the writes that it missed, each with the time of its completion. Otherwise empty.
     #[must_use]
     pub fn missed(&self) -> &[(OperationId, Duration)] {
-        &self.missed
+        &self.absent.missed
+    }
+
+    /// For each of the [missed](Self::missed) writes: true if it is an update, and the read returned a concurrent update in its place.
+    pub(crate) fn are_displaced_updates(&self) -> &[bool] {
+        &self.absent.are_displaced_updates
     }
 
     /// Says whether the last checked read found nothing, and can be explained only by assuming that a timed-out delete took effect. This
@@ -62,7 +67,7 @@ impl StalenessJudge {
     /// The writes that the last read neither returned nor superseded, complete or not, oldest first. `None` if the read returned a version
     /// whose write is not in the history.
     pub(crate) fn lacked(&self) -> Option<&[OperationId]> {
-        (!self.read_unknown_version).then_some(&self.lacked)
+        (!self.read_unknown_version).then_some(&self.absent.lacked)
     }
 
     /// True if the write `newer` supersedes the write `older`, according to the contexts that clients used. Also true if it may have done
@@ -75,29 +80,12 @@ impl StalenessJudge {
             return false;
         };
         let older_index = older.own_index();
-        let covers_older = |write: &Write| {
-            write.ancestors.contains(older_index) || older_index < write.may_supersede_below
-        };
         newer.key == older.key
             && newer.own_index() != older_index
             && self
                 .writes_of(newer.key)
                 .get(newer.own_index())
-                .is_some_and(covers_older)
-    }
-
-    /// True if a replica that holds `version` no longer lacks `write`, because `version` is that write or has replaced it.
-    #[must_use]
-    pub fn brings(&self, version: OperationId, write: OperationId) -> bool {
-        if version == write || self.supersedes(version, write) {
-            return true;
-        }
-
-        // A version replaces a write that was complete before it began only if the store keeps one value per key, or if the version is a
-        // delete without a known context. Otherwise the two are siblings.
-        let replaces_earlier_writes =
-            self.view == ConflictModel::OneValue || self.is_blind_delete(version);
-        replaces_earlier_writes && self.precedes(write, version) == Some(true)
+                .is_some_and(|write| write.may_supersede(older_index))
     }
 
     /// True if the operation is a blind delete: neither its context nor its reply says what it removed. It may have removed any version

@@ -18,6 +18,7 @@ mod unknown_replacements;
 pub use age::AnswerAge;
 pub use excuses::EmptyReadExplanation;
 pub use guarantees::{GuaranteeResult, SessionGuarantees};
+pub(super) use judgement::AbsentWrites;
 use uncovered::UncoveredWrites;
 
 use super::order::{Completion, Moment, PackedMoment, finished_until, precedes};
@@ -233,6 +234,7 @@ impl KeyWrites {
     }
 
     /// The write with this index; `None` if it has been dropped from memory.
+    #[inline]
     pub(super) fn get(&self, index: u32) -> Option<&Write> {
         match index.checked_sub(self.past.base) {
             Some(offset) => self.recent.get(offset as usize),
@@ -427,11 +429,13 @@ impl KeyWrites {
 
 impl Write {
     /// When the write began.
+    #[inline]
     pub(super) fn start(&self) -> Moment {
         Moment::new(self.begun, self.id)
     }
 
     /// When the write was acknowledged. For a write without an acknowledgement, the time is `Duration::MAX`.
+    #[inline]
     pub(super) fn finish(&self) -> Moment {
         let at = match self.state {
             WriteState::Complete(finish) => finish,
@@ -441,13 +445,21 @@ impl Write {
     }
 
     /// True if the write was acknowledged.
+    #[inline]
     fn is_complete(&self) -> bool {
         matches!(self.state, WriteState::Complete(_))
     }
 
     /// True if the write is known to supersede another write.
+    #[inline]
     pub(super) fn has_ancestors(&self) -> bool {
-        self.ancestors.end() > 0
+        self.ancestors.len() > 0
+    }
+
+    /// True if the write supersedes the one with this index, or may have done so.
+    #[inline]
+    pub(super) fn may_supersede(&self, index: u32) -> bool {
+        index < self.may_supersede_below || self.ancestors.contains(index)
     }
 
     /// When the first read that returned this write ended.
@@ -471,9 +483,12 @@ impl Write {
 
 /// The staleness of a read that began at `begun` and missed these complete writes. `None` if it missed none.
 fn staleness<'a>(begun: Duration, missed: impl Iterator<Item = &'a Write>) -> Option<Staleness> {
-    missed.fold(None, |total, write| {
-        let t = begun - write.finish().at;
-        combined(total, Some(Staleness { t, k: 1 }))
+    let (k, first) = missed.fold((0, Duration::MAX), |(count, first), write| {
+        (count + 1, first.min(write.finish().at))
+    });
+    (k > 0).then(|| Staleness {
+        t: begun - first,
+        k,
     })
 }
 

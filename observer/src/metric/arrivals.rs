@@ -24,12 +24,12 @@ use crate::definition::{
     Aggregation, Direction, FRESH_AT, FigureDefinition as Figure, Quantity, Statistic, Subject,
 };
 use crate::hlog::T_STAR;
-use crate::judge::Verdict;
+use crate::judge::{LocatedWrite, Verdict};
 use crate::scope::Place;
 use crate::scoped::{Share, Spread};
 use crate::value::{MaybeMeasured, Value};
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, EventGap, Operation, StoreEvent};
 use tidemark_core::id::{Actor, NodeId, OperationId};
@@ -38,7 +38,7 @@ use tidemark_core::span::Span;
 use tidemark_core::time::nanoseconds;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::interval::wilson;
-use tidemark_stats::lookup::lacking;
+use tidemark_stats::lookup::{FastMap, lacking};
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::spread;
 use tidemark_stats::spread::{MS, quantile, spread};
@@ -104,8 +104,9 @@ pub(crate) struct ArrivalPairs {
     open: BTreeMap<OperationId, WriteReadPair>,
     /// When repairs brought each recent write to which replicas.
     repairs: RecentOperations<ArrivalTimes>,
-    /// The writes of the `open` pairs that no repair has delivered either, each after the index of its key in `ReplicaContents`.
-    undelivered: BTreeSet<(usize, OperationId)>,
+    /// The writes of the `open` pairs that no repair has delivered either, by the index of their key in `ReplicaContents`, and by the replica
+    /// that is awaited. A write stays here until that replica holds it, even if its pair is closed before.
+    undelivered: FastMap<usize, BTreeMap<NodeId, Vec<LocatedWrite>>>,
     /// For each write and its first read whose result is final: t*, how long after the write the read would have had to start to be fresh.
     closed: SystematicSample<TStar>,
     /// How many pairs of a write and its first read were left out, because it is unknown when the read reached the replicas.
@@ -435,16 +436,24 @@ impl ArrivalPairs {
         let Some((key, _)) = seen.holdings.current() else {
             return;
         };
-        let of_key = (key, OperationId::NONE)..(key + 1, OperationId::NONE);
-        let is_delivered = |(_, write): &(usize, OperationId)| {
-            self.open.get_mut(write).is_none_or(|pair| {
-                pair.note_holders(*write, |_| stored.at, seen);
-                pair.by_repair.is_some()
-            })
+        let Some(by_replica) = self.undelivered.get_mut(&key) else {
+            return;
         };
-        self.undelivered
-            .extract_if(of_key, is_delivered)
-            .for_each(drop);
+        by_replica.retain(|node, writes| {
+            for version in seen.holdings.held(*node) {
+                let version = seen.judge.locate_version(*version);
+                for write in writes.extract_if(.., |write| version.brings(write)) {
+                    let pair = self.open.get_mut(&write.id);
+                    if let Some(pair) = pair.filter(|pair| pair.by_repair.is_none()) {
+                        pair.note_holders(write.id, |_| stored.at, seen);
+                    }
+                }
+            }
+            !writes.is_empty()
+        });
+        if by_replica.is_empty() {
+            self.undelivered.remove(&key);
+        }
     }
 
     /// Takes note of a gap, if it is in a node's events. A gap is reported at its end, so reads that returned during it are already paired.
@@ -553,7 +562,11 @@ impl ArrivalPairs {
             };
             pair.note_holders(write, held_since, seen);
             if let (None, Some((key, _))) = (pair.by_repair, seen.holdings.current()) {
-                self.undelivered.insert((key, write));
+                let by_replica = self.undelivered.entry(key).or_default();
+                let write = seen.judge.locate_write(write);
+                for (node, _) in &pair.awaited {
+                    by_replica.entry(*node).or_default().push(write);
+                }
             }
             self.open.insert(write, pair);
         }

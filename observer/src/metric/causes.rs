@@ -9,13 +9,12 @@ use crate::definition::{
     Basis, Direction, Events, Family, FigureDefinition as Figure, Member, OptionalMetric, Quantity,
     STALE_READ, Subject,
 };
-use crate::judge::StalenessJudge;
+use crate::judge::{LocatedWrite, StalenessJudge};
 use crate::scope::Place;
 use crate::scoped::Sum;
 use crate::value::{EXAMPLES, MaybeMeasured};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::registry::former_name;
@@ -120,8 +119,14 @@ pub(crate) struct CauseCounter {
     last: Option<(OperationId, Attribution)>,
 }
 
-/// For each write that a replica lacks: how many reads missed it, by their causes and places.
-type MissingWrites = BTreeMap<OperationId, BTreeMap<(Attribution, Place), u64>>;
+/// The writes of a key that a replica lacks.
+type MissingWrites = BTreeMap<OperationId, MissingWrite>;
+
+struct MissingWrite {
+    write: LocatedWrite,
+    /// How many reads missed the write, by their causes and places.
+    reads: BTreeMap<(Attribution, Place), u64>,
+}
 
 /// The stale reads that have one cause and fault.
 #[derive(Default)]
@@ -210,11 +215,10 @@ impl Metric for CauseCounter {
         {
             self.cure(seen.judge, stored);
         }
-        let missed = seen.judge.missed();
         if let Some((read, place)) = seen.answered_read()
-            && !missed.is_empty()
+            && !seen.judge.missed().is_empty()
         {
-            self.label(read, place, seen.key, missed);
+            self.label(read, place, seen);
         }
     }
 
@@ -245,13 +249,8 @@ impl Metric for CauseCounter {
 
 impl CauseCounter {
     /// Finds and counts the cause of a stale read, and starts to wait for the newest missed write at the replica to blame.
-    fn label(
-        &mut self,
-        read: &Operation,
-        place: Place,
-        key: Option<usize>,
-        missed: &[(OperationId, Duration)],
-    ) {
+    fn label(&mut self, read: &Operation, place: Place, seen: &ObservedEvent<'_>) {
+        let missed = seen.judge.missed();
         self.reads.add(place, false);
         let (blame, node) = self.evidence.label(read, missed);
         self.by_cause.entry(blame.cause).or_default().mark(place, 1);
@@ -264,14 +263,18 @@ impl CauseCounter {
             row.witnesses.push(read.id);
         }
         if let (Some(node), Some((write, _))) = (node, newest) {
-            let lacking = self.lacking.entry((node, key)).or_default();
+            let lacking = self.lacking.entry((node, seen.key)).or_default();
             if lacking.len() == MAX_AWAITED {
                 // The oldest write is the least likely to arrive.
                 lacking.pop_first();
             }
             // Cures have no intervals, so reads need not be told apart by their blocks.
             let reads = (blame, Place { block: 0, ..place });
-            *lacking.entry(*write).or_default().entry(reads).or_default() += 1;
+            let missing = lacking.entry(*write).or_insert_with(|| MissingWrite {
+                write: seen.judge.locate_write(*write),
+                reads: BTreeMap::new(),
+            });
+            *missing.reads.entry(reads).or_default() += 1;
         }
     }
 
@@ -282,16 +285,17 @@ impl CauseCounter {
             return;
         };
         for version in &stored.versions {
+            let located = judge.locate_version(*version);
             // A replica that only lists what it already holds has not been repaired.
-            let brings = |write: &OperationId| {
-                judge.brings(*version, *write)
-                    && RepairMechanism::of_arrival(stored, write == version).is_some()
+            let brings = |write: &LocatedWrite| {
+                located.brings(write)
+                    && RepairMechanism::of_arrival(stored, write.id == *version).is_some()
             };
-            for (write, reads) in lacking.extract_if(.., |write, _| brings(write)) {
+            for (write, missing) in lacking.extract_if(.., |_, missing| brings(&missing.write)) {
                 let Some(cure) = RepairMechanism::of_arrival(stored, write == *version) else {
                     continue;
                 };
-                for ((blame, place), reads) in reads {
+                for ((blame, place), reads) in missing.reads {
                     self.by_cure.entry(cure).or_default().mark(place, reads);
                     if let Some(row) = self.rows.get_mut(&blame) {
                         *row.cured.entry(cure).or_default() += reads;

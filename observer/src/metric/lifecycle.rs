@@ -29,11 +29,11 @@ use crate::judge::{ConflictModel, StalenessJudge};
 use crate::scoped::{Share, Spread, Sum};
 use crate::value::EXAMPLES;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::hash_map::Entry;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
-use tidemark_stats::lookup::{grown, lacking};
+use tidemark_stats::lookup::{FastMap, grown, lacking};
 use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 #[rustfmt::skip]
@@ -83,7 +83,7 @@ pub(crate) struct Lifecycle {
     updates: Share,
     overwritten: OverwrittenUpdates,
     duplicates: Sum,
-    missed: BTreeMap<OperationId, MissedWrite>,
+    missed: FastMap<OperationId, MissedWrite>,
     /// The missed writes for which `missed` had no room.
     left_out: Sum,
 }
@@ -149,7 +149,9 @@ impl Metric for Lifecycle {
             [(); 3].map(|()| Spread::default());
         let mut updates = self.updates.clone();
         let mut lost_examples = Vec::new();
-        for (id, write) in &self.missed {
+        let mut missed = Vec::from_iter(&self.missed);
+        missed.sort_unstable_by_key(|(id, _)| **id);
+        for (id, write) in missed {
             let place = run.place_of(*id, write.finish);
             let window = write.absent.saturating_sub(write.finish);
             windows.add_time(place, window);
@@ -214,6 +216,13 @@ impl KeyReads {
         }
         self.unread.push(write);
     }
+
+    /// Removes a write from `unread`, and returns whether it was there.
+    fn take_unread(&mut self, write: OperationId) -> bool {
+        let before = self.unread.len();
+        self.unread.retain(|(id, _)| *id != write);
+        self.unread.len() < before
+    }
 }
 
 impl Lifecycle {
@@ -237,41 +246,32 @@ impl Lifecycle {
         let key = grown(&mut self.keys, index);
         key.reads += 1;
         key.unread_before = Sum::default();
-        let missed = seen.judge.missed();
         let previous_read = key.read;
-        let missing: BTreeSet<OperationId> = missed.iter().map(|(id, _)| *id).collect();
 
-        // A write is no longer unread once a read begins after it, returns it or misses it. If this read misses it, no read has found it.
-        let mut never_found = BTreeSet::new();
-        key.unread.retain(|(id, finish)| {
-            let is_missed = missing.contains(id);
-            if is_missed {
-                never_found.insert(*id);
-            }
-            *finish >= read.invoked && !versions.contains(id) && !is_missed
-        });
-
-        // Start or continue the record of every write that this read missed.
-        for (id, finish) in missed {
-            if self.missed.len() == MAX_TRACKED && !self.missed.contains_key(id) {
-                self.left_out
-                    .mark(seen.place_of(Some(id.issuer()), *finish), 1);
-                continue;
-            }
-            let last_found = (!never_found.contains(id)).then_some(previous_read);
-            let is_lost_update = seen.judge.is_update(*id)
-                && (versions.iter()).any(|other| {
-                    seen.judge.is_update(*other) && !seen.judge.supersedes(*id, *other)
-                });
-            let write = self.missed.entry(*id).or_insert(MissedWrite {
-                key: index,
-                finish: *finish,
-                absent: read.invoked,
-                number: key.reads,
-                present: last_found,
-                absent_since: read.invoked,
-                is_lost_update,
-            });
+        // Start or continue the record of every write that this read missed. Such a write is no longer unread.
+        let missed = seen.judge.missed().iter();
+        for ((id, finish), is_lost_update) in missed.zip(seen.judge.are_displaced_updates()) {
+            let is_full = self.missed.len() == MAX_TRACKED;
+            let write = match self.missed.entry(*id) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    let was_never_found = key.take_unread(*id);
+                    if is_full {
+                        self.left_out
+                            .mark(seen.place_of(Some(id.issuer()), *finish), 1);
+                        continue;
+                    }
+                    new.insert(MissedWrite {
+                        key: index,
+                        finish: *finish,
+                        absent: read.invoked,
+                        number: key.reads,
+                        present: (!was_never_found).then_some(previous_read),
+                        absent_since: read.invoked,
+                        is_lost_update: *is_lost_update,
+                    })
+                }
+            };
             if write.number + 1 < key.reads {
                 // The previous read did not miss the write, so it has disappeared again.
                 write.present = Some(previous_read);
@@ -279,8 +279,12 @@ impl Lifecycle {
             }
             write.absent = read.invoked.max(write.absent);
             write.number = key.reads;
-            write.is_lost_update = is_lost_update;
+            write.is_lost_update = *is_lost_update;
         }
+
+        // A write is also no longer unread once a read begins after it or returns it.
+        key.unread
+            .retain(|(id, finish)| *finish >= read.invoked && !versions.contains(id));
 
         // An empty vector would keep its buffer, and a run may have very many keys.
         if key.unread.is_empty() {

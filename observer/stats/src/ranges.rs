@@ -17,6 +17,7 @@ impl Ranges {
         set
     }
 
+    #[inline]
     pub fn contains(&self, index: u32) -> bool {
         let after = self.ranges.partition_point(|(from, _)| *from <= index);
         self.ranges[..after]
@@ -26,6 +27,7 @@ impl Ranges {
 
     /// The number of ranges.
     #[expect(clippy::len_without_is_empty, reason = "nothing asks that")]
+    #[inline]
     pub fn len(&self) -> usize {
         self.ranges.len()
     }

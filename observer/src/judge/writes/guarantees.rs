@@ -53,6 +53,8 @@ pub(super) struct CompletedRead<'a> {
     /// The indices of the writes that the read returned.
     pub(super) returned: &'a [u32],
     pub(super) uncovered: &'a UncoveredWrites<'a>,
+    /// The writes that were complete when the read began, and that the answer neither has nor supersedes.
+    pub(super) missed: &'a [&'a Write],
     /// When each returned version had taken effect. If the store keeps one value per key, a write that began after all these moments is
     /// newer than the answer.
     pub(super) answer_ends: &'a [Moment],
@@ -83,7 +85,8 @@ impl<'a> CompletedRead<'a> {
         let has_written = session.is_some_and(|session| session.has_written_before(self.begun));
         let session_with_reads = session.filter(|session| session.has_read_before(self.begun));
         SessionGuarantees {
-            read_your_writes: has_written.then(|| self.read_your_writes(self.missed_writes())),
+            read_your_writes: has_written
+                .then(|| self.read_your_writes(self.missed.iter().copied())),
             read_your_writes_single_value: has_written.then(|| {
                 self.read_your_writes(self.writes.newer_than_answer(self.begun, self.answer_ends))
             }),
@@ -138,7 +141,7 @@ impl<'a> CompletedRead<'a> {
         if successors.is_empty() {
             return None;
         }
-        let missed_predecessors = self.missed_writes().filter(|missed| {
+        let missed_predecessors = self.missed.iter().copied().filter(|missed| {
             successors.iter().any(|successor| {
                 is_same_session(successor.id, missed.id)
                     && precedes(missed.finish(), successor.start())
@@ -212,15 +215,6 @@ impl<'a> CompletedRead<'a> {
         self.returned
             .iter()
             .filter_map(|index| self.writes.get(*index))
-    }
-
-    /// The writes that the read missed. They were complete when the read began, but it returned neither them nor versions that supersede
-    /// them.
-    fn missed_writes(&self) -> impl Iterator<Item = &'a Write> + use<'a> {
-        let begun = self.begun;
-        self.writes
-            .missed(self.uncovered, self.returned)
-            .filter(move |write| precedes(write.finish(), begun))
     }
 }
 

@@ -22,26 +22,43 @@ pub(in crate::judge) struct ReadFindings {
     pub(in crate::judge) guarantees: SessionGuarantees,
 }
 
+/// The writes that the answer of a read does not have.
+#[derive(Default)]
+pub(in crate::judge) struct AbsentWrites {
+    /// The writes that the answer neither has nor supersedes, even those that were not complete.
+    pub(in crate::judge) lacked: Vec<OperationId>,
+    /// The complete writes that make the read stale, each with the time of its completion.
+    pub(in crate::judge) missed: Vec<(OperationId, Duration)>,
+    /// For each of `missed`: true if it is an update, and the answer has an update that it does not supersede.
+    pub(in crate::judge) are_displaced_updates: Vec<bool>,
+}
+
+impl AbsentWrites {
+    pub(in crate::judge) fn clear_missed(&mut self) {
+        self.missed.clear();
+        self.are_displaced_updates.clear();
+    }
+}
+
 impl KeyWrites {
-    /// Judges a read that returned `answer`.
-    ///
-    /// Appends to `missed` the complete writes that make the read stale, each with the time of its completion. Appends to `lacked` all
-    /// writes that the answer neither has nor supersedes, even those that were not complete.
+    /// Judges a read that returned `answer`, and adds the writes that it lacks to `absent`.
     pub(in crate::judge) fn judge(
         &self,
         read: &Operation,
         answer: &AnswerVersions<'_>,
         excuse: &Excuse,
-        missed: &mut Vec<(OperationId, Duration)>,
-        lacked: &mut Vec<OperationId>,
+        absent: &mut AbsentWrites,
     ) -> ReadFindings {
         let start = Moment::start_of(read);
         let answer_ends = self.answer_ends(answer);
         let uncovered = self.uncovered_by_read(answer);
-        lacked.extend(
-            self.lacked(&uncovered, answer.versions)
-                .map(|write| write.id),
-        );
+        let mut not_superseded = Vec::with_capacity(uncovered.writes.len());
+        for write in self.lacked(&uncovered, answer.versions) {
+            absent.lacked.push(write.id);
+            if write.is_complete() && precedes(write.finish(), start) {
+                not_superseded.push(write);
+            }
+        }
 
         // A session may have read a write that is not complete, so guarantees can break even if the read cannot be stale.
         let completed_read = CompletedRead {
@@ -49,6 +66,7 @@ impl KeyWrites {
             begun: start,
             returned: answer.versions,
             uncovered: &uncovered,
+            missed: &not_superseded,
             answer_ends: &answer_ends,
         };
         let guarantees = completed_read.guarantees(self.view);
@@ -76,10 +94,6 @@ impl KeyWrites {
         );
 
         // Judge the read as if the store kept siblings.
-        let not_superseded: SmallVec<[&Write; 4]> = self
-            .missed(&uncovered, answer.versions)
-            .filter(|write| precedes(write.finish(), start))
-            .collect();
         let misses_all_forgotten = uncovered.past == UncoveredPast::Everything;
         let multi_value = self.total_staleness(
             start,
@@ -88,14 +102,10 @@ impl KeyWrites {
         );
 
         let (staleness, missed_writes) = match self.view {
-            ConflictModel::Siblings => (multi_value, &not_superseded),
-            ConflictModel::OneValue => (single_value, &newer),
+            ConflictModel::Siblings => (multi_value, &not_superseded[..]),
+            ConflictModel::OneValue => (single_value, &newer[..]),
         };
-        missed.extend(
-            missed_writes
-                .iter()
-                .map(|write| (write.id, write.finish().at)),
-        );
+        self.note_missed(missed_writes, answer.versions, absent);
 
         let depends_on_forgotten_writes = answer.has_forgotten
             || self.past.was_returned
@@ -120,6 +130,30 @@ impl KeyWrites {
             judgement: Some(judgement),
             guarantees,
         }
+    }
+
+    /// Adds to `absent` the writes that a read has `missed`, which `returned` these versions.
+    fn note_missed(&self, missed: &[&Write], returned: &[u32], absent: &mut AbsentWrites) {
+        if missed.is_empty() {
+            return;
+        }
+        let updates: SmallVec<[(u32, Duration); 2]> = (returned.iter())
+            .filter_map(|index| Some((*index, self.get(*index)?)))
+            .filter(|(_, write)| write.has_ancestors())
+            .map(|(index, write)| (index, write.begun))
+            .collect();
+        let updates = &updates[..];
+        let is_displaced_update = |write: &&Write| {
+            // No write supersedes one that began after its end. That spares nearly all searches among the ancestors during a partition.
+            let is_concurrent = |(index, begun): &(u32, Duration)| {
+                write.finish().at < *begun || !write.may_supersede(*index)
+            };
+            write.has_ancestors() && updates.iter().any(is_concurrent)
+        };
+        let finishes = missed.iter().map(|write| (write.id, write.finish().at));
+        absent.missed.extend(finishes);
+        let are_displaced = missed.iter().map(is_displaced_update);
+        absent.are_displaced_updates.extend(are_displaced);
     }
 
     /// Returns when a write of this key was last acknowledged before `start`. This includes old writes of which only a summary is kept.

@@ -9,7 +9,7 @@ use tidemark_core::id::OperationId;
 impl Write {
     /// The time by which the write had certainly taken effect: its acknowledgement or, without one, the end of the first read that returned
     /// it. Writes that begin after this are newer.
-    pub(super) fn end(&self) -> Moment {
+    pub(in crate::judge) fn end(&self) -> Moment {
         self.witness().unwrap_or_else(|| self.finish())
     }
 
