@@ -10,6 +10,7 @@ mod determinism;
 mod failures;
 mod kept_files;
 mod large_values;
+mod latency_files;
 mod left_out_replicas;
 mod levels;
 mod machines;

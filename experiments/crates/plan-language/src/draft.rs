@@ -58,7 +58,7 @@ impl UnresolvedPlan {
 
     /// The latency files that the plan names, each with the column that was read from it.
     #[must_use]
-    pub fn latencies(&self) -> Vec<(String, LatencyColumn)> {
+    pub fn latencies(&self) -> Vec<(String, Arc<LatencyColumn>)> {
         let mut table = self.whole.table.clone();
         // A file that cannot be found is reported when the plan is resolved.
         let _ = self.files.finder.place(&mut table);

@@ -15,9 +15,12 @@ pub use table::LatencyTable;
 pub(crate) use unit::words;
 pub use {column::LatencyColumn, table::subject, unit::Unit};
 
+use crate::source::files::FileVersion;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
+use std::sync::{Arc, Mutex, PoisonError};
 use thiserror::Error;
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_console::diagnostic::path::Path;
@@ -62,7 +65,7 @@ pub fn read_files(value: &mut Value, path: &Path, errors: &mut Vec<PlanError>) {
 
 /// Reads each latency file that a plan's `samples` name, and returns its path with the chosen column. Unreadable files are left out.
 #[must_use]
-pub fn columns(mut value: Value) -> Vec<(String, LatencyColumn)> {
+pub fn columns(mut value: Value) -> Vec<(String, Arc<LatencyColumn>)> {
     let mut columns = Vec::new();
     let mut seen = Vec::new();
     for_each_file(&mut value, &Path::default(), &mut |_, file_options| {
@@ -117,7 +120,11 @@ fn for_each_file(
 }
 
 /// Reads the latencies that a table like `{ file = …, column = …, unit = … }` selects. Returns the file's path with them.
-fn read_file(file_options: &Options) -> Result<(&str, LatencyColumn), String> {
+///
+/// The result is cached for as long as the file stays the same, so the cells of a sweep and its description share one reading.
+fn read_file(file_options: &Options) -> Result<(&str, Arc<LatencyColumn>), String> {
+    static COLUMNS: Mutex<BTreeMap<(FileVersion, String), Arc<LatencyColumn>>> =
+        Mutex::new(BTreeMap::new());
     if let Some(key) = file_options
         .keys()
         .find(|key| ![FILE, COLUMN, UNIT].contains(&key.as_str()))
@@ -132,6 +139,19 @@ fn read_file(file_options: &Options) -> Result<(&str, LatencyColumn), String> {
             file_options[FILE]
         ));
     };
+    let cache_key =
+        FileVersion::of(file.as_ref()).map(|version| (version, json!(file_options).to_string()));
+    let mut columns = COLUMNS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = cache_key.as_ref().and_then(|key| columns.get(key)) {
+        return Ok((file, Arc::clone(known)));
+    }
+    let column = Arc::new(read_column(file, file_options)?);
+    columns.extend(cache_key.map(|key| (key, Arc::clone(&column))));
+    Ok((file, column))
+}
+
+/// Reads the column of `file` that `file_options` select.
+fn read_column(file: &str, file_options: &Options) -> Result<LatencyColumn, String> {
     let unit = file_options.get(UNIT).map(|unit| {
         let named = unit.as_str().and_then(Unit::named);
         named.ok_or_else(|| format!("{UNIT} is {unit}; choose ns, us, ms or s"))
@@ -151,10 +171,7 @@ fn read_file(file_options: &Options) -> Result<(&str, LatencyColumn), String> {
             Some(column) => format!("{COLUMN} is {column}, but {file} has {names}"),
         });
     };
-    Ok((
-        file,
-        table.latencies(index, unit.transpose()?).map_err(located)?,
-    ))
+    table.latencies(index, unit.transpose()?).map_err(located)
 }
 
 /// The keys that describe a column's latencies in a plan: `samples` with every value, or `percentiles`.

@@ -12,6 +12,9 @@ use toml_edit::{DocumentMut, InlineTable, Item, KeyMut, TableLike, table, value}
 #[must_use]
 pub fn upgraded(stored: &str, format: u32) -> String {
     let text = with_empty_lists_on_top(stored);
+    if is_current(stored, format) {
+        return text;
+    }
     let Ok(mut document) = text.parse::<DocumentMut>() else {
         return text;
     };
@@ -44,11 +47,24 @@ pub fn upgraded(stored: &str, format: u32) -> String {
 /// True if a detector `phi` of a stored plan had the model `normal`, unless a case of a sweep names another.
 #[must_use]
 pub fn has_normal_phi(stored: &str, format: u32) -> bool {
+    if is_current(stored, format) {
+        return false;
+    }
     let plan = stored.parse::<Table>().unwrap_or_default();
     let plan = serde_json::to_value(plan).unwrap_or_default();
     // Every plan of this release spells out its service time.
     let is_earlier = format < FIRST_FORMAT_WITH_FITTED_PHI || plan["sim"]["service"].is_null();
     is_earlier && plan["membership"]["detector"]["phi"]["model"].is_null()
+}
+
+/// True if the plan is seen to be of this release without being parsed. Opening a sweep would otherwise parse the plan of each of its runs
+/// several times, with all the latencies that it lists.
+fn is_current(stored: &str, format: u32) -> bool {
+    let (_, sim) = stored.split_once("\n[sim]\n").unwrap_or_default();
+    let mut keys = sim.lines().take_while(|line| !line.starts_with('['));
+    format >= FIRST_FORMAT_WITHOUT_UPGRADES
+        && keys.any(|line| line.starts_with("service = "))
+        && !sim.contains(BYPASSED_TCP)
 }
 
 /// Gives the model `normal` to every detector `phi` that names none, also in the cases of a sweep.
@@ -137,6 +153,8 @@ pub const FIRST_FORMAT_WITH_CHECKED_PROMISES: u32 = 6;
 const FIRST_FORMAT_WITH_DISCOVERY: u32 = 5;
 /// Before this format, the detector `phi` had the model `normal` by default, whatever the size of the cluster.
 const FIRST_FORMAT_WITH_FITTED_PHI: u32 = 6;
+/// The highest of the formats above.
+const FIRST_FORMAT_WITHOUT_UPGRADES: u32 = 6;
 
 #[cfg(test)]
 mod tests {

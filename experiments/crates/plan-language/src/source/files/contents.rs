@@ -12,12 +12,7 @@ use std::time::SystemTime;
 /// The hash is cached for as long as the file stays the same, so the cells of a sweep read a long trace only once.
 pub(super) fn hash_file(path: &Path) -> Option<String> {
     static HASHES: Mutex<BTreeMap<FileVersion, String>> = Mutex::new(BTreeMap::new());
-    let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
-    let version = FileVersion {
-        path: path.canonicalize().ok()?,
-        bytes: metadata.len(),
-        modified: metadata.modified().ok(),
-    };
+    let version = FileVersion::of(path)?;
     let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = hashes.get(&version) {
         return Some(known.clone());
@@ -40,9 +35,22 @@ pub(super) fn name_of_copy(name: &str, sha256: &str) -> String {
     format!("{sha256:.16}-{:.200}", file_name.replace(is_unusual, "-"))
 }
 
+/// A file as it is now. What was read from it stays valid for as long as this stays the same.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct FileVersion {
+pub(crate) struct FileVersion {
     path: PathBuf,
     bytes: u64,
     modified: Option<SystemTime>,
+}
+
+impl FileVersion {
+    /// `None` unless `path` leads to a plain file.
+    pub(crate) fn of(path: &Path) -> Option<Self> {
+        let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
+        Some(Self {
+            path: path.canonicalize().ok()?,
+            bytes: metadata.len(),
+            modified: metadata.modified().ok(),
+        })
+    }
 }

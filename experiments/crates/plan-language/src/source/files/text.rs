@@ -60,13 +60,15 @@ pub fn command_with_plan_folder(plan: &str) -> Option<String> {
 
 /// All values in the text of a plan that name files; empty if the text is not TOML.
 pub(super) fn named_in_text(plan: &str) -> Vec<NamedFile> {
+    if !may_name_files(plan) {
+        return Vec::new();
+    }
     named_in(&plan.parse().unwrap_or_default())
 }
 
 /// Lets `visitor` change each value in `plan` that names a file. Text that is not TOML stays as it is, and is refused when it is run.
 fn rewrite(plan: &str, visitor: NameVisitor<'_>) -> String {
-    // Most plans name no file, and a resumed sweep comes here for each of its runs.
-    if !plan.contains("file") && !plan.contains(PLAN_FOLDER) {
+    if !may_name_files(plan) {
         return plan.to_owned();
     }
     let Ok(mut document) = plan.parse::<DocumentMut>() else {
@@ -78,6 +80,11 @@ fn rewrite(plan: &str, visitor: NameVisitor<'_>) -> String {
     };
     rewriter.visit_document_mut(&mut document);
     document.to_string()
+}
+
+/// False for most plans, which then need not be parsed. The plan of every run of a sweep comes here, and may list a million latencies.
+fn may_name_files(plan: &str) -> bool {
+    plan.contains("file") || plan.contains(PLAN_FOLDER)
 }
 
 struct NameRewriter<'a> {
