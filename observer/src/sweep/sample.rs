@@ -375,8 +375,9 @@ impl RunSummary {
 
     /// True if the run had a phase of this name.
     pub(super) fn has_phase(&self, phase: &str) -> bool {
-        let mut names = self.values.keys().map(|name| FigureName::parse(name));
-        names.any(|name| name.phase == Some(phase)) || !self.phases_named(phase).is_empty()
+        let mut names = self.values.keys().filter(|name| name.contains(phase));
+        !self.phases_named(phase).is_empty()
+            || names.any(|name| FigureName::parse(name).phase == Some(phase))
     }
 
     /// True if the run had all the faults after which `phase` is named. It may still lack that phase, if another fault covered them.
