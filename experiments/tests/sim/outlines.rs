@@ -213,3 +213,32 @@ fn a_check_reports_all_independent_mistakes_at_once() {
         "{said}"
     );
 }
+
+/// If this fails, a summary explains a mark that its table does not have, or a mistyped cell is not taken for a wrong command line.
+#[test]
+fn a_choice_that_misses_a_goal_needs_no_legend_for_its_undecided_cells() {
+    let bench = Workbench::with_plan(
+        "duration = '3s'
+        client.rate = 200
+        workload.keys = 20
+        goal = ['stale <= 0.9%']
+        [vary]
+        seed.count = 3
+        [vary.choice]
+        one = {}
+        fewer = { 'client.count' = 14 }
+        [vary.weather]
+        calm = { fault = [] }
+        cut = { fault = [{ at = '1s', for = '2s', partition = { isolate = 'n3' } }] }",
+    );
+    let said = bench.says("run plan.toml", 9);
+    let results = Vec::from_iter(
+        bench
+            .table("oracles.csv")
+            .into_iter()
+            .map(|row| row["verdict"].clone()),
+    );
+    assert!(results.contains(&"unknown".to_owned()), "{results:?}");
+    assert!(!said.contains("?:"), "{said}");
+    bench.says("run plan.toml --cell one", 2);
+}

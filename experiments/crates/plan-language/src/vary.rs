@@ -31,6 +31,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use tidemark_console::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_console::diagnostic::path::{Path, PathSegment};
+use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_metrics::sweep as observed;
 use tidemark_metrics::sweep::CLOSED_LOOP_REPORT;
@@ -219,14 +220,15 @@ impl Sweep {
     pub fn cell(&self, name: &str) -> anyhow::Result<&Cell> {
         let named =
             |cell: &&Cell| cell.label == name || cell.slug == name || cell.slug == shortened(name);
-        self.cells.iter().find(named).with_context(|| {
+        let cell = self.cells.iter().find(named).with_context(|| {
             let cells: Vec<_> = self.cells.iter().map(|cell| cell.slug.as_str()).collect();
             format!(
                 "{} has no cell {name:?}; choose one of: {}",
                 self.name,
                 cells.join(", ")
             )
-        })
+        });
+        cell.class(ErrorClass::Usage)
     }
 }
 

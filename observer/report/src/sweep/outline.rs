@@ -1,6 +1,6 @@
 //! The outline of a sweep. It is the summary in the terminal, and its answer opens the report.
 
-use super::answer::Answer;
+use super::answer::{Answer, mark};
 use super::{SweepOverview, chapters, choices, matrix, prediction, setup};
 use crate::causes::Harm;
 use crate::document::{Block, Document, Tone};
@@ -10,7 +10,7 @@ use crate::setup::Setup;
 use crate::theory;
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::metric::multi_key;
-use tidemark_metrics::oracle::{OracleResult, Verdict};
+use tidemark_metrics::oracle::Verdict;
 use tidemark_metrics::sweep::parity;
 use tidemark_metrics::sweep::shown::ShownFigures;
 
@@ -83,9 +83,10 @@ impl<'a> SweepOverview<'a> {
         }
         outline.tables.extend(prediction::errors(figures));
         outline.legend.extend(answer.gaps());
-        let is_undecided =
-            |checked: &OracleResult| checked.oracle.goal && checked.verdict == Verdict::Unknown;
-        if facts.cells.len() > 1 && figures.oracles.iter().any(is_undecided) {
+        let undecided = mark(std::iter::once(Verdict::Unknown));
+        let rows = outline.tables.iter().flat_map(|table| &table.rows);
+        let mut values = rows.flat_map(|row| row.cells.iter().skip(1));
+        if values.any(|value| value.text.starts_with(undecided)) && facts.cells.len() > 1 {
             outline.legend.push(UNDECIDED.to_owned());
         }
 
