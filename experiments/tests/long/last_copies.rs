@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use std::convert::Infallible;
 use std::ops::Range;
 use std::time::Duration;
 use tidemark_core::event::{Event, Milestone};
@@ -10,7 +9,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_core::registry::Promise;
-use tidemark_fuzz::{PlanMutation, broken, claims};
+use tidemark_fuzz::{PlanMutation, broken, claims_of_simulation};
 use tidemark_harness::backend::RunContext;
 use tidemark_plan_language::{Plan, load};
 use tidemark_verdict::{Coverage, Status};
@@ -236,8 +235,7 @@ fn status(settings: &[&str]) -> Status {
         milestone: Milestone::Ended,
     };
     let coverage: Coverage = tidemark_metrics::coverage::of_events(std::slice::from_ref(&end));
-    let claims =
-        claims::<Infallible>(&plan(settings), "sim", &coverage, [Ok(end)].into_iter()).unwrap();
+    let claims = claims_of_simulation(&plan(settings), &coverage, None);
     let mut claims = claims.into_iter();
     let checked = claims.find(|checked| checked.name == Promise::KeepsLastCopy);
     checked.unwrap().claim.status

@@ -146,10 +146,10 @@ fn a_limit_decides_the_exit_code_and_json_has_every_figure() {
     let compare = |more: &[&str]| tidemark(folder.path(), &[&["compare"], more].concat());
     let found = compare(&[&one, &two]);
     let text = said(&found);
-    assert!(text.contains("  changed  replication.r: 1 → 2"), "{text}");
-    let mut of_stale_reads = text.lines().skip_while(|line| *line != "  stale reads");
+    assert!(text.contains("\nchanged: replication.r: 1 → 2"), "{text}");
+    let of_stale_reads = text.lines().find(|line| line.starts_with("  stale reads"));
     assert!(
-        of_stale_reads.nth(2).is_some_and(|row| row.contains('▼')),
+        of_stale_reads.is_some_and(|row| row.contains('▼')),
         "{text}"
     );
     for (results, limit, code) in [

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     use crate::testing::page;
-    use tidemark_metrics::measured::{Figures, MaybeMeasured};
+    use tidemark_metrics::measured::{Figures, MaybeMeasured, PROBABILITIES};
     use tidemark_metrics::sweep::RunSummary;
     use tidemark_metrics::sweep::doubt::{Bias, Doubt};
     use tidemark_test_support::figures as sample;
@@ -134,7 +134,7 @@ mod tests {
             "reads of a key before its first complete write (31)",
             "not enough data: 60 of 3,000 reads",
             "n3 from all other nodes",
-            "StoreReply",
+            "FetchReply",
         ] {
             assert!(text.contains(words), "{words:?} is not in the page");
         }
@@ -256,7 +256,16 @@ mod tests {
         };
         let run = RunSummary::of_run(&figures, "", 1.0).unwrap();
         let names = run.measured_names();
-        let doubts = names.map(|name| (name.to_owned(), doubt.clone())).collect();
+        // The sample has the times of visibility only beside its curves.
+        let levels = PROBABILITIES.iter().map(|(_, word)| word);
+        let waits = levels.flat_map(|word| {
+            [
+                format!("visible_{word}_ms"),
+                format!("visible_by_reads_{word}_ms"),
+            ]
+        });
+        let names = names.map(str::to_owned).chain(waits);
+        let doubts = names.map(|name| (name, doubt.clone())).collect();
         let page =
             crate::testing::page_with_doubts(&figures, "", &[], &sample::manifest(), &doubts);
         let (_, chapters) = page.split_once("id=\"stale-reads\"").unwrap();
