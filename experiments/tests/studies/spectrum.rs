@@ -14,16 +14,10 @@ fn the_levels_do_what_theory_expects_and_goals_choose_among_them() {
     let lines = said
         .lines()
         .skip_while(|it| !it.starts_with("What does each"));
-    // The summary may exceed the usual 40 lines a little, because it never leaves out the set-up, a choice or a caveat.
-    assert!((1..=50).contains(&lines.count()), "{said}");
-    assert!(said.contains("\n    raft, lease reads "), "{said}");
+    // The summary is long, because it has all eleven figures of the plan's `report` for nine choices.
+    assert!((1..=70).contains(&lines.count()), "{said}");
+    assert!(said.contains("\n  raft, lease reads "), "{said}");
     let said = spaced(&said);
-    for part in [
-        "without stale reads, “R = 1, W = all” has the lowest read latency",
-        "without stale reads, “quorum” has the lowest write latency",
-    ] {
-        assert!(said.contains(part), "{part:?} is not in {said}");
-    }
     let oracles = UnresolvedPlan::read("spectrum", &[])
         .unwrap()
         .sweep("sim")
@@ -44,13 +38,22 @@ fn the_levels_do_what_theory_expects_and_goals_choose_among_them() {
         (
             [causal, "side_1_available >= 100% when clients stay"],
             0,
-            "Only “causal” meets",
+            "a choice meets all goals: met (“causal”)",
         ),
-        ([causal, "side_1_available >= 100%"], 9, "No choice meets"),
+        (
+            [causal, "side_1_available >= 100%"],
+            9,
+            "missed (none does)",
+        ),
         (
             ["stale <= 0", "t-staleness p99 <= 1s"],
             0,
             "“R = 1, W = all” has the lowest read latency p50",
+        ),
+        (
+            ["stale <= 0", causal],
+            0,
+            "“quorum” has the lowest write latency p50",
         ),
         (
             [causal, "stale <= 0 when clients fly"],
