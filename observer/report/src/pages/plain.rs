@@ -27,7 +27,7 @@ pub(super) fn table(values: RunValues<'_>, section: ReportSection) -> Markup {
         let value = figures
             .value(figure.name)
             .filter(|value| value.count() > 0)?;
-        let mut row = Row::new(cells(values, &figure, value));
+        let mut row = Row::new(cells(values, figure, value));
         if !figure.meaning.is_empty() {
             row.cells[0].remark = sentence(figure.meaning);
         }
