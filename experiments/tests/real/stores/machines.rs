@@ -457,8 +457,8 @@ pub(super) fn run_with(mut program: Command, plan: &str, sets: &[&str]) -> (i32,
 
 /// Whether no write was lost, and only their small number keeps the goal from being judged. That number depends on the machine.
 fn lacks_only_writes(said: &str, out: &TempDir) -> bool {
-    has_lost_no_write(out)
-        && said.contains("1 of 1 goals could not be judged: there are only")
+    said.contains("1 of 1 goals could not be judged: there are only")
+        && has_lost_no_write(out)
         && incidents(out).iter().all(|it| it == "overload")
 }
 
