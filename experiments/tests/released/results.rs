@@ -11,6 +11,20 @@ use tidemark_test_support::figures_json::FiguresJson as _;
 use tidemark_test_support::output::spaced;
 use tidemark_test_support::released::WITH_STRATEGIES;
 
+/// If this fails, sweeps and comparisons read the figures of an old run without their upgrade, and so find none.
+#[test]
+fn stored_figures_are_upgraded_whatever_format_their_manifest_names() {
+    for fixture in ["b82ddc4b/counterexample", "format-6/promises"] {
+        let place = TestFolder::with(fixture);
+        let (folder, run) = RunFolder::open(&place.path("stored/latest")).unwrap();
+        let sample = folder.sample(&run).unwrap();
+        assert!(
+            sample.measured_names().any(|name| name == "stale"),
+            "{fixture}"
+        );
+    }
+}
+
 /// If this fails, the history of an old run cannot be read, or gives other figures than it did.
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {

@@ -178,7 +178,13 @@ impl RunFolder {
                 "{path} has no figures computed by this version; to compute them, run {program} observe {folder}"
             )
         };
-        self.read_json("metrics.json").with_context(advice)
+        // The upgrade takes longer than reading the file twice, and a sweep has thousands of these files.
+        let figures = if migrate::has_current_figures(self) {
+            self.0.read_json("metrics.json")
+        } else {
+            self.read_json("metrics.json")
+        };
+        figures.with_context(advice)
     }
 
     /// The histogram log, as last computed.

@@ -50,6 +50,9 @@ pub(super) fn staleness(values: RunValues<'_>, plots: &[Plot]) -> Markup {
         p.note {
             "A read is stale if its answer lacks a write that had completed before the read started. In the highlighted phases, a fault \
              was active. Stale reads come in clusters, and the confidence intervals in the table and in the plot allow for that."
+            @if values.doubts.contains_key("t_staleness_max_ms") && figures.phases.last().is_some_and(|phase| phase.fault) {
+                " A fault's row describes a fault of just this length, so it has no sign where a longer run would show more."
+            }
         }
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         details {

@@ -5,7 +5,7 @@ use crate::terms::with_linked_heads;
 use crate::values::RunValues;
 use maud::{Markup, html};
 use tidemark_metrics::sweep::doubt::Bias;
-use tidemark_stats::words::count;
+use tidemark_stats::words::{SPACE, count};
 
 /// A table of numbers, whose cells do not wrap.
 pub(super) fn table<S: Into<String>>(
@@ -49,7 +49,11 @@ pub(super) fn distributions(
 /// Renders a table, and below it the meaning of each sign that its values have.
 pub(super) fn with_legend(table: &Table) -> Markup {
     let values = || table.rows.iter().flat_map(|row| row.cells.iter().skip(1));
-    let is_used = |bias: &Bias| values().any(|cell| cell.text.contains(bias.sign()));
+    let is_used = |bias: &Bias| {
+        // The no-break space tells a value's sign from one in the name of a fault.
+        let sign = format!("{}{SPACE}", bias.sign());
+        values().any(|cell| cell.text.contains(&sign))
+    };
     let used = Vec::from_iter(Bias::ALL.into_iter().filter(is_used));
     html! {
         (with_linked_heads(table))

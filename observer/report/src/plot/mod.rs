@@ -125,16 +125,17 @@ impl Plot {
     }
 
     /// The files of a sweep that hold this plot and its numbers, each with its label, and relative to the sweep's report.
-    pub(crate) fn files(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn files(&self) -> [(&'static str, String); 3] {
         let own = |extension| format!("plots/{}.{extension}", self.name);
-        let mut files = vec![("SVG", own("svg")), ("PNG", own("png"))];
-        files.extend(self.is_planned().then(|| ("PDF", own("pdf"))));
         let numbers = match self.csv {
             Some(_) => own("csv"),
             None => self.shared_table.to_owned(),
         };
-        files.push(("numbers", numbers));
-        files
+        [
+            ("SVG", own("svg")),
+            ("PNG", own("png")),
+            ("numbers", numbers),
+        ]
     }
 
     /// The plot's data as CSV. `None` for a plot with a fixed layout, and for a distribution that nobody asked for.

@@ -24,6 +24,7 @@ mod values;
 
 pub(crate) use promises::count_chances;
 pub(crate) use unversioned::{may_lack_figures, summary_rows};
+pub(crate) use values::has_current_figures;
 
 use serde_json::{Value, json};
 use std::path::Path;

@@ -22,19 +22,9 @@ impl RunFolder {
         } else if let Some(rows) = migrate::summary_rows(self, record)? {
             RunSummary::of_rows(rows, &histograms, record.plan.time_scale)
         } else {
-            let figures = self.figures_of(record)?;
-            doubts::summary(&figures, &histograms, record.plan.time_scale)
+            doubts::summary(&self.figures()?, &histograms, record.plan.time_scale)
         };
         self.with_timeline(with_plan(sample.with_context(path)?, &record.plan))
-    }
-
-    /// Like [`Self::figures`], but a run of today's format skips the upgrade, which takes longer than reading the file.
-    fn figures_of(&self, record: &RunManifest) -> anyhow::Result<Figures> {
-        let is_current = record.manifest.format == migrate::FORMAT;
-        match is_current.then(|| self.0.read_json("metrics.json")) {
-            Some(Ok(figures)) => Ok(figures),
-            Some(Err(_)) | None => self.figures(),
-        }
     }
 
     /// Adds the run's stored timeline, if it has one, to `sample`.
