@@ -233,7 +233,7 @@ fn the_manual_restores_the_former_preset() {
     let (_, section) = manual.split_once("## 0.1.5").unwrap();
     let row = section
         .lines()
-        .find(|row| row.contains("preset `systems/cassandra`"))
+        .find(|row| row.starts_with("| want the preset `systems/cassandra`"))
         .unwrap();
     let settings = row.split('`').filter(|part| part.contains(" = "));
     let settings = Vec::from_iter(settings.map(|setting| setting.replace(' ', "")));
