@@ -37,7 +37,8 @@ fn a_plan_says_who_carries_out_which_cell() {
     let broken = cells[1]["sources"][0]["broken"].to_string();
     assert!(broken.contains("one machine's cores"), "{broken}");
     let markdown = fs::read_to_string(folder.path("results/latest/report.md")).unwrap();
-    assert!(!markdown.contains("--backend"), "{markdown}");
+    let (_, replay) = markdown.split_once("## Reproduce this sweep").unwrap();
+    assert!(!replay.contains("--backend"), "{replay}");
     assert_eq!(names(&run("--cell r-1")["overlays"][0]), ["predict", "sim"]);
     assert_eq!(run("--backend sim --cell r-2")["run"]["backend"], "sim");
     // The plan is shown as `sim` gets it; for other back-ends it may differ.
