@@ -15,7 +15,7 @@ pub use table::LatencyTable;
 pub(crate) use unit::words;
 pub use {column::LatencyColumn, table::subject, unit::Unit};
 
-use crate::source::files::FileVersion;
+use crate::file_version::FileVersion;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Display;

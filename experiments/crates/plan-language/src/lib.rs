@@ -26,6 +26,7 @@ mod errors;
 pub mod estimate;
 pub mod faults;
 pub mod figures;
+mod file_version;
 mod folder_name;
 mod foreign;
 mod keys;

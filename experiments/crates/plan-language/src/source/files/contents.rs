@@ -1,11 +1,11 @@
 //! Identifies files by the SHA-256 of their contents.
 
+use crate::file_version::FileVersion;
 use crate::sha256;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use std::time::SystemTime;
 
 /// The hash of a file, in hexadecimal; `None` unless it is a plain file that can be read.
 ///
@@ -33,24 +33,4 @@ pub(super) fn name_of_copy(name: &str, sha256: &str) -> String {
     let file_name = name.rsplit('/').next().unwrap_or(name);
     let is_unusual = |character: char| !character.is_ascii_alphanumeric() && character != '.';
     format!("{sha256:.16}-{:.200}", file_name.replace(is_unusual, "-"))
-}
-
-/// A file as it is now. What was read from it stays valid for as long as this stays the same.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FileVersion {
-    path: PathBuf,
-    bytes: u64,
-    modified: Option<SystemTime>,
-}
-
-impl FileVersion {
-    /// `None` unless `path` leads to a plain file.
-    pub(crate) fn of(path: &Path) -> Option<Self> {
-        let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
-        Some(Self {
-            path: path.canonicalize().ok()?,
-            bytes: metadata.len(),
-            modified: metadata.modified().ok(),
-        })
-    }
 }

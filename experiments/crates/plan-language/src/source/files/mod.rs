@@ -18,7 +18,6 @@ mod record;
 mod resolved;
 mod text;
 
-pub(crate) use contents::FileVersion;
 pub(crate) use finder::FileFinder;
 pub(crate) use names::{Rebase, named_in};
 pub use paths::{folder_of_output, working_folder};
