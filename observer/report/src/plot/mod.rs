@@ -1,6 +1,6 @@
 //! Plots of a run, a sweep, a prediction or a ring layout, as SVG, PNG or PDF.
 //!
-//! Each kind of plot builds a [`Chart`], which knows nothing of pixels. [`lay_out`] turns any chart into a [`Drawing`], a list of shapes that
+//! Each kind of plot builds a `Chart`, which knows nothing of pixels. `lay_out` turns any chart into a `Drawing`, a list of shapes that
 //! the modules `svg`, `png` and `pdf` write out.
 //!
 //! Plots with nothing to show are left out. So are plots of a run that would show percentages of fewer than
