@@ -3,17 +3,19 @@
 //! The bytes read at once count as one message, for the rules that select messages and for the journal.
 
 use super::path::{Handshake, Path, Piece};
+use super::woken::when_woken;
 use crate::injector::FateReporter;
 use crate::link::{Link, MessageCounter};
 use crate::rule_watch::RuleWatch;
 use crate::tap::{RewrittenBytes, SharedTap};
 use crate::timer;
 use socket2::SockRef;
+use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::future::pending;
+use std::future::{pending, poll_fn};
 use std::io::{self, ErrorKind};
 use std::net::Shutdown;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -21,7 +23,7 @@ use tidemark_core::connection::PIECE_BYTES;
 use tidemark_core::event::Direction;
 use tidemark_network::fate::Fate;
 use tidemark_network::schedule::{Network, PayloadKind};
-use tokio::io::{AsyncReadExt as _, Interest};
+use tokio::io::{AsyncRead as _, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
@@ -131,9 +133,9 @@ impl<'a> Flow<'a> {
     pub(super) async fn run(&mut self, from: &mut ReadHalf<'_>, to: Option<&TcpStream>) -> Pause {
         let injector = &self.shared.link.injector;
         let sender = self.sender();
-        let mut buffer = vec![0; MAX_MESSAGE_BYTES];
         let watch = RuleWatch::new(injector, self.path.lanes.to_vec());
-        let mut lifted = pin!(watch.lifted());
+        let mut lifted = when_woken(watch.lifted());
+        let mut written_to = when_woken(sender.is_written_to.notified());
         let mut alarm = pin!(injector.delay(Duration::ZERO, Duration::ZERO));
         let mut alarm_time = None;
         loop {
@@ -148,22 +150,9 @@ impl<'a> Flow<'a> {
                 alarm.set(injector.delay(Duration::ZERO, due));
                 alarm_time = Some(due);
             }
-            let (may_read, source) = (self.may_read(), self.source);
-            let input = async {
-                match source {
-                    Source::Open if may_read => from.read(&mut buffer).await,
-                    Source::Reset => pending().await,
-                    // A reset does not wait behind bytes that the proxy cannot take.
-                    Source::Open | Source::Closed => {
-                        if sender.failure.get().is_none() {
-                            from.ready(Interest::ERROR).await?;
-                        }
-                        Err(ErrorKind::ConnectionReset.into())
-                    }
-                }
-            };
+            let blocked_socket = to.filter(|_| self.blocked.is_some());
             let has_room = async {
-                match to.filter(|_| self.blocked.is_some()) {
+                match blocked_socket {
                     Some(to) => drop(to.writable().await),
                     None => pending().await,
                 }
@@ -171,13 +160,38 @@ impl<'a> Flow<'a> {
             tokio::select! {
                 biased;
                 () = &mut lifted => {
-                    lifted.set(watch.lifted());
+                    lifted = when_woken(watch.lifted());
                     self.with_path(Path::hasten);
                 }
-                input = input => self.on_input(input.map(|length| &buffer[..length]), to),
+                () = self.take_input(from, to) => {}
                 () = has_room => {}
                 () = &mut alarm, if alarm_time.is_some() => alarm_time = None,
-                () = sender.is_written_to.notified() => {}
+                () = &mut written_to => written_to = when_woken(sender.is_written_to.notified()),
+            }
+        }
+    }
+
+    /// Waits for the sender's next bytes, its close or its reset, and handles that. This is cancel safe.
+    async fn take_input(&mut self, from: &mut ReadHalf<'_>, to: Option<&TcpStream>) {
+        match self.source {
+            Source::Open if self.may_read() => {
+                let read = poll_fn(|context| {
+                    READ_BUFFER.with_borrow_mut(|buffer| {
+                        let mut buffer = ReadBuf::new(buffer);
+                        let read = Pin::new(&mut *from).poll_read(context, &mut buffer);
+                        read.map(|read| self.on_input(read.map(|()| buffer.filled()), to))
+                    })
+                });
+                read.await;
+            }
+            Source::Reset => pending().await,
+            // A reset does not wait behind bytes that the proxy cannot take.
+            Source::Open | Source::Closed => {
+                if self.sender().failure.get().is_none() {
+                    // An error of the wait counts as a reset too.
+                    let _ = from.ready(Interest::ERROR).await;
+                }
+                self.on_input(Err(ErrorKind::ConnectionReset.into()), to);
             }
         }
     }
@@ -417,6 +431,11 @@ struct HeldMessage {
     reporter: FateReporter,
     /// The part of the link's memory for delayed data that these bytes take. Dropping the permit frees it.
     _room: Option<OwnedSemaphorePermit>,
+}
+
+thread_local! {
+    /// All connections read into this buffer, which thus stays in the processor's cache.
+    static READ_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; MAX_MESSAGE_BYTES]);
 }
 
 const REQUEST: Direction = Direction::Request;
