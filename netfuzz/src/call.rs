@@ -173,40 +173,41 @@ async fn forward(
         link,
         caller,
     };
-    // Find out whether the request is a single message or a stream.
-    let mut reader = call.reader(body);
-    let start = match kind {
-        CallKind::Unary => reader.read_start(None).await?,
-        CallKind::Peer => BodyStart::Begun(Vec::new()),
-        CallKind::Unknown => {
-            let max_wait = call.stream_detection_wait(Direction::Request);
-            reader.read_start(Some(max_wait)).await?
+    // Find out whether the request is a single message or a stream. The block keeps the reader out of the rest of this future.
+    let message = {
+        let mut reader = call.reader(body);
+        let start = match kind {
+            CallKind::Unary => reader.read_start(None).await?,
+            CallKind::Peer => BodyStart::Begun(Vec::new()),
+            CallKind::Unknown => {
+                let max_wait = call.stream_detection_wait(Direction::Request);
+                reader.read_start(Some(max_wait)).await?
+            }
+        };
+        match start {
+            BodyStart::Whole { message, .. } => message,
+            BodyStart::Begun(messages) => {
+                return Box::pin(call.forward_stream(parts, reader, messages)).await;
+            }
         }
     };
-    let message = match start {
-        BodyStart::Whole { message, .. } => message,
-        BodyStart::Begun(messages) => {
-            return Box::pin(call.forward_stream(parts, reader, messages)).await;
-        }
-    };
-    drop(reader);
     let Some(mut message) = message else {
         // A request without a message must end with an empty DATA frame. Strict servers refuse one that ends with its headers.
         let body = OutgoingBody::Whole {
             frame: Some(Bytes::new()),
             trailers: None,
         };
-        return call
-            .forward_response(caller.upstream.send(parts, body).await)
-            .await;
+        let response = caller.upstream.send(parts, body).await;
+        return call.forward_response(response).await;
     };
     *tapped = call.start_recording(parts.uri.path(), &mut parts.headers, &mut message);
     let arrival = message.arrival;
     let exchange = pin!(async {
-        match call.forward_single(parts, message).await {
-            Ok(response) => call.forward_response(response).await,
-            Err(injected) => injected,
-        }
+        let response = match call.forward_single(parts, message).await {
+            Ok(response) => response,
+            Err(injected) => return injected,
+        };
+        call.forward_response(response).await
     });
     let Some(time_limit) = tapped.as_ref().and_then(|tapped| tapped.time_limit) else {
         return exchange.await;

@@ -121,7 +121,8 @@ async fn serve_calls(
             accepted = poll_fn(&mut next_call) => {
                 let Some(accepted) = accepted else { return Ok(()) };
                 let (request, responder) = accepted?;
-                tokio::spawn(call::answer(caller.clone(), request.into(), responder));
+                // Without the box, the runtime would copy the future's kilobytes seven more times.
+                tokio::spawn(Box::pin(call::answer(caller.clone(), request.into(), responder)));
             }
             () = &mut connecting, if must_connect => must_connect = false,
         }
