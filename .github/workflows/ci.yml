@@ -24,7 +24,7 @@ jobs:
           - apple portable
           - real more_real
           - long more_long studies planted
-          - rest notebooks wheel
+          - rest notebooks wheel benchmark
     container:
       # `.ci/stores` installs Debian's packages, as root.
       image: rust:1.95-bookworm
