@@ -1,7 +1,5 @@
 //! Topics on real nodes.
 
-#[path = "../../benches/topic/crash.rs"]
-#[expect(dead_code, reason = "only the benchmark looks at times")]
 mod crash;
 
 use tidemark_test_support::released::{Node, TestFolder};
@@ -9,12 +7,7 @@ use tidemark_test_support::released::{Node, TestFolder};
 /// If this fails, a subscriber misses or repeats a record when the leader is killed, or cannot begin before the compacted log.
 #[test]
 fn a_subscriber_gets_each_record_once_although_the_leader_is_killed() {
-    crash::append_through_a_crash(
-        &TestFolder::empty(),
-        100,
-        "--set replication.keep=100",
-        |round| assert!(round.acknowledged > 0),
-    );
+    crash::append_through_a_crash(&TestFolder::empty(), 100, "--set replication.keep=100");
 }
 
 /// If this fails, the command line does not show offsets, or a listing ends after its first page.

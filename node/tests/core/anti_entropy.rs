@@ -1,4 +1,4 @@
-//! Anti-entropy between two on-disk nodes: a test-sized version of `benches/anti_entropy.rs`.
+//! Anti-entropy between two on-disk nodes.
 
 #[path = "harness/pair.rs"]
 mod pair;

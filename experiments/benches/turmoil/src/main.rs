@@ -1,6 +1,6 @@
 //! The least that a quorum store needs, on turmoil. It has no clocks, timeouts, history or figures.
 //!
-//! `plan.toml` gives the simulator the same work, and `../commands.py` compares the two.
+//! `plan.toml` gives the simulator the same work, and the job `run/lean` of `../wide` compares the two.
 
 use std::cell::Cell;
 use std::collections::HashMap;

@@ -147,10 +147,6 @@ impl<'a> Node<'a> {
         &self.address
     }
 
-    pub fn process_id(&self) -> u32 {
-        self.process.id()
-    }
-
     /// Waits for the next line that the node prints.
     pub fn next_line(&mut self) -> String {
         self.output.next().unwrap().unwrap()

@@ -1,10 +1,7 @@
 //! Appends to one topic on five real nodes of `systems/rasputin`, kills their leader meanwhile, and checks what subscribers get.
 
-#![expect(clippy::disallowed_methods, reason = "it measures real time")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::{Duration, Instant};
 use tidemark::live::interactive::feed::Subscriber;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::wire::kv_client::KvClient;
@@ -15,21 +12,8 @@ use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-/// What a tenth of the appends has cost.
-pub(crate) struct Round {
-    pub(crate) acknowledged: usize,
-    pub(crate) elapsed: Duration,
-    /// The CPU time of the nodes that were up at the end of the round.
-    pub(crate) cpu_time: Duration,
-}
-
 /// Runs ten rounds of appends. `settings` are further arguments for the nodes. Panics if a subscriber misses or repeats a record.
-pub(crate) fn append_through_a_crash(
-    folder: &TestFolder,
-    appends_per_round: u64,
-    settings: &str,
-    mut on_round: impl FnMut(Round),
-) {
+pub(crate) fn append_through_a_crash(folder: &TestFolder, appends_per_round: u64, settings: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("the runtime starts");
     runtime.block_on(async {
         let mut cluster = Cluster::start(folder, settings);
@@ -46,7 +30,7 @@ pub(crate) fn append_through_a_crash(
             }
             let numbers = round * appends_per_round..(round + 1) * appends_per_round;
             let kill_at = (round == CRASH_ROUND).then(|| numbers.start.midpoint(numbers.end));
-            on_round(cluster.run_round(numbers, kill_at, &mut offsets).await);
+            cluster.run_round(numbers, kill_at, &mut offsets).await;
         }
         append(cluster.clients.clone(), LAST_NUMBER)
             .await
@@ -135,9 +119,7 @@ impl<'a> Cluster<'a> {
         mut numbers: Range<u64>,
         mut kill_at: Option<u64>,
         offsets: &mut BTreeMap<u64, u64>,
-    ) -> Round {
-        let started = Instant::now();
-        let cpu_before = self.cpu_times();
+    ) {
         let acknowledged_before = offsets.len();
         let mut in_flight = JoinSet::new();
         loop {
@@ -156,22 +138,10 @@ impl<'a> Cluster<'a> {
             }
         }
         assert_eq!(kill_at, None, "no leader was killed");
-        Round {
-            acknowledged: offsets.len() - acknowledged_before,
-            elapsed: started.elapsed(),
-            cpu_time: self
-                .cpu_times()
-                .iter()
-                .map(|(id, time)| *time - cpu_before[id])
-                .sum(),
-        }
-    }
-
-    fn cpu_times(&self) -> BTreeMap<NodeId, Duration> {
-        self.running
-            .iter()
-            .map(|(id, node)| (*id, cpu_time(node.process_id())))
-            .collect()
+        assert!(
+            offsets.len() > acknowledged_before,
+            "no append was acknowledged"
+        );
     }
 
     /// A subscriber that begins with the first record, at this node.
@@ -239,18 +209,6 @@ fn leader_in(reply: &PutReply) -> NodeId {
         .coordinator
         .parse()
         .expect("the reply names its leader")
-}
-
-/// The time that a process has spent in user and system mode: the fields 14 and 15 of its status, in hundredths of a second.
-fn cpu_time(process_id: u32) -> Duration {
-    let status =
-        std::fs::read_to_string(format!("/proc/{process_id}/stat")).expect("the node is running");
-    let ticks = status
-        .split(' ')
-        .skip(13)
-        .take(2)
-        .map(|field| field.parse::<u64>().expect("it is a number"));
-    Duration::from_millis(10 * ticks.sum::<u64>())
 }
 
 const KEY: &str = "topic/events";
