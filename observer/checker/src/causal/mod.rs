@@ -20,6 +20,8 @@
 //! Departs from it in that CM is checked only at the last operation of each process: whatever comes before an earlier operation
 //! comes before the last one too.
 
+mod clocks;
+mod order;
 mod pasts;
 mod sequential;
 mod sessions;
@@ -27,8 +29,9 @@ mod sessions;
 use super::budget::{Budget, UnknownReason};
 use crate::recording::{Recording, Value};
 use crate::verdict::Verdict;
-use pasts::{CausalPasts, WriteOrder};
-use sessions::{OperationNode, ReadsFrom, Sessions};
+use order::{Sorter, WriteOrder};
+use pasts::CausalPasts;
+use sessions::{ReadsFrom, Sessions};
 
 /// The result of checking a recording for causal consistency.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,13 +139,13 @@ pub fn check(recording: &Recording, initial: &Value, budget: &mut Budget<'_>) ->
         Ok(sessions) => sessions,
         Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
     };
-    // The search for patterns takes time and memory for every pair of an operation and a process. Most correct recordings can do without.
+    // The search for patterns needs a vector clock for every operation. Most correct recordings can do without.
     match sequential::is_shown(recording, &sessions, budget) {
         Ok(true) => return CausalReport::uniform(Consistency::from_search(Ok(None))),
         Ok(false) => {}
         Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
     }
-    let causal_pasts = match check_cc(&sessions, budget) {
+    let mut causal_pasts = match check_cc(&sessions, budget) {
         Ok(Ok(causal_pasts)) => causal_pasts,
         // A violation of CC violates CCv and CM as well.
         Ok(Err(violation)) => {
@@ -153,40 +156,36 @@ pub fn check(recording: &Recording, initial: &Value, budget: &mut Budget<'_>) ->
     CausalReport {
         cc: Consistency::from_search(Ok(None)),
         ccv: Consistency::from_search(find_ccv_violation(&sessions, &causal_pasts, budget)),
-        cm: Consistency::from_search(find_cm_violation(&sessions, &causal_pasts, budget)),
+        cm: Consistency::from_search(find_cm_violation(&sessions, &mut causal_pasts, budget)),
     }
 }
 
 /// Checks causal consistency (CC). Returns the causal past of every operation if CC holds, and otherwise a violation.
-fn check_cc(
-    sessions: &Sessions,
+fn check_cc<'a>(
+    sessions: &'a Sessions,
     budget: &mut Budget<'_>,
-) -> Result<Result<CausalPasts, Violation>, UnknownReason> {
+) -> Result<Result<CausalPasts<'a>, Violation>, UnknownReason> {
     if let Some(read) = sessions.thin_air_read {
         return Ok(Err(Violation {
             pattern: Pattern::ThinAirRead,
             witness: vec![read],
         }));
     }
-    let pasts = match CausalPasts::new(sessions, &WriteOrder::default(), None, budget)? {
+    let pasts = match CausalPasts::new(sessions, budget)? {
         Ok(pasts) => pasts,
         Err(cycle) => return Ok(Err(sessions.violation(Pattern::CyclicCo, &cycle))),
     };
 
     // No read may return a value that was overwritten within its own causal past.
     for read in sessions.reads() {
-        let OperationNode { key, source, .. } = *sessions.node(read);
-        budget.spend(sessions.writers(key))?;
-        for write in sessions.last_writes(key, pasts.of(read)) {
-            match source {
+        for write in pasts.rivals(read, budget)? {
+            match sessions.node(read).source {
                 ReadsFrom::Initial => {
                     return Ok(Err(
                         sessions.violation(Pattern::WriteCoInitRead, &[write, read])
                     ));
                 }
-                ReadsFrom::Write(returned)
-                    if returned != write && pasts.precedes(sessions, returned, write) =>
-                {
+                ReadsFrom::Write(returned) if pasts.precedes(returned, write) => {
                     let witness = [returned, write, read];
                     return Ok(Err(sessions.violation(Pattern::WriteCoRead, &witness)));
                 }
@@ -201,53 +200,49 @@ fn check_cc(
 /// and the causal order together have a cycle.
 fn find_ccv_violation(
     sessions: &Sessions,
-    causal: &CausalPasts,
+    causal: &CausalPasts<'_>,
     budget: &mut Budget<'_>,
 ) -> Result<Option<Violation>, UnknownReason> {
     let mut conflicts = WriteOrder::default();
     for read in sessions.reads() {
-        budget.spend(sessions.writers(sessions.node(read).key))?;
-        conflicts.add_implied_by(sessions, read, causal);
+        if let ReadsFrom::Write(returned) = sessions.node(read).source {
+            conflicts.add(&causal.rivals(read, budget)?, returned, budget)?;
+        }
     }
-    let cycle = CausalPasts::order(sessions, &conflicts, None, budget)?.err();
+    let cycle = Sorter::new(sessions)
+        .sort(sessions, &conflicts, sessions.numbers(), budget)?
+        .err();
     Ok(cycle.map(|cycle| sessions.violation(Pattern::CyclicCf, &cycle)))
 }
 
-/// Looks for a violation of causal memory (CM): a process whose reads no single order of the writes explains.
+/// Looks for a violation of causal memory (CM): a process whose reads no single order of the writes explains. CC must hold.
 fn find_cm_violation(
     sessions: &Sessions,
-    causal: &CausalPasts,
+    pasts: &mut CausalPasts<'_>,
     budget: &mut Budget<'_>,
 ) -> Result<Option<Violation>, UnknownReason> {
     for last in sessions.last_operations() {
-        let reads = || sessions.reads_in_session_of(last);
+        pasts.retract();
         let mut write_order = WriteOrder::default();
-        for read in reads() {
-            budget.spend(sessions.writers(sessions.node(read).key))?;
-            write_order.add_implied_by(sessions, read, causal);
-        }
         // New pairs extend the pasts, which may imply more pairs.
-        let mut has_new_pairs = write_order.count() > 0;
-        while has_new_pairs {
-            let past = Some(causal.of(last));
-            let pasts = match CausalPasts::new(sessions, &write_order, past, budget)? {
-                Ok(pasts) => pasts,
-                Err(cycle) => return Ok(Some(sessions.violation(Pattern::CyclicHb, &cycle))),
-            };
+        loop {
             let count = write_order.count();
-            for read in reads() {
-                let OperationNode { key, source, .. } = *sessions.node(read);
-                budget.spend(sessions.writers(key))?;
-                if source == ReadsFrom::Initial
-                    && let Some(write) = sessions.last_writes(key, pasts.of(read)).next()
-                {
+            for read in sessions.reads_in_session_of(last) {
+                let rivals = pasts.rivals(read, budget)?;
+                if let ReadsFrom::Write(returned) = sessions.node(read).source {
+                    write_order.add(&rivals, returned, budget)?;
+                } else if let Some(write) = rivals.first() {
                     return Ok(Some(
-                        sessions.violation(Pattern::WriteHbInitRead, &[write, read]),
+                        sessions.violation(Pattern::WriteHbInitRead, &[*write, read]),
                     ));
                 }
-                write_order.add_implied_by(sessions, read, &pasts);
             }
-            has_new_pairs = write_order.count() > count;
+            if write_order.count() == count {
+                break;
+            }
+            if let Some(cycle) = pasts.extend(&write_order, last, budget)? {
+                return Ok(Some(sessions.violation(Pattern::CyclicHb, &cycle)));
+            }
         }
     }
     Ok(None)

@@ -7,7 +7,7 @@
 //!
 //! Reference: Gibbons and Korach, Testing shared memories, 1997, §4 (reads-from and the order of writes are given; zones).
 
-use super::pasts::{CausalPasts, WriteOrder};
+use super::order::{Sorter, WriteOrder};
 use super::sessions::{ReadsFrom, Sessions};
 use crate::budget::{Budget, UnknownReason};
 use crate::recording::Recording;
@@ -33,7 +33,7 @@ pub(super) fn is_shown(
     }
 
     // Whatever writes or reads a value comes before the write that replaces the value.
-    let pairs = (0..sessions.len() as u32).filter_map(|number| {
+    let pairs = sessions.numbers().filter_map(|number| {
         let node = sessions.node(number);
         let next_write = match node.source {
             ReadsFrom::Itself => next_of_write[number as usize],
@@ -42,7 +42,9 @@ pub(super) fn is_shown(
         };
         Some((number, next_write?))
     });
-    Ok(CausalPasts::order(sessions, &WriteOrder::of_pairs(pairs), None, budget)?.is_ok())
+    let pairs = WriteOrder::of_pairs(pairs);
+    let order = Sorter::new(sessions).sort(sessions, &pairs, sessions.numbers(), budget)?;
+    Ok(order.is_ok())
 }
 
 /// The numbers of all writes, by the beginnings of their zones. For a linearizable key, that is their order in a linearization.
@@ -51,7 +53,7 @@ fn writes_by_time(
     sessions: &Sessions,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<u32>, UnknownReason> {
-    let numbers = 0..sessions.len() as u32;
+    let numbers = sessions.numbers();
     let operation = |number| &recording.operations[sessions.node(number).index];
     let zones = numbers.clone().map(operation);
     let mut zones = Vec::from_iter(zones.map(|own| Zone::new(own.start, own.end)));

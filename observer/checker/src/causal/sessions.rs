@@ -5,6 +5,7 @@ use crate::budget::{Budget, UnknownReason};
 use crate::recording::{RecordedOperation, Recording, Value};
 use foldhash::fast::FixedState;
 use std::collections::HashMap;
+use std::ops::Range;
 use tidemark_core::event::Outcome;
 
 /// The reads and writes of a recording, grouped by process. An operation's *number* is its index in `nodes`.
@@ -13,10 +14,8 @@ pub(super) struct Sessions {
     /// The operation numbers of each session. A session holds the operations of one process, in the order in which it issued them. A
     /// write that its process did not wait for is a session by itself.
     sessions: Vec<Vec<u32>>,
-    /// For each key, the sessions that wrote it.
-    writes: Vec<Vec<Writer>>,
-    /// For each key and each session that wrote it, the index among the key's `writes`.
-    writer_indices: HashMap<(u32, u32), usize, FixedState>,
+    /// For each key, its writes in ascending order.
+    writes: Vec<Vec<Position>>,
     /// The first read of a value that nobody wrote, as its index in the recording.
     pub(super) thin_air_read: Option<usize>,
 }
@@ -46,10 +45,11 @@ pub(super) enum ReadsFrom {
     Write(u32),
 }
 
-/// A session that wrote a key, and the positions of those writes in the session, in ascending order.
-struct Writer {
+/// Where an operation is among the sessions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
     session: u32,
-    places: Vec<u32>,
+    place: u32,
 }
 
 /// Finds the write that wrote a given value to a given key.
@@ -155,7 +155,6 @@ impl Sessions {
             nodes: Vec::new(),
             sessions: Vec::new(),
             writes: (0..writes.key_count).map(|_| Vec::new()).collect(),
-            writer_indices: HashMap::default(),
             thin_air_read,
         };
 
@@ -206,6 +205,9 @@ impl Sessions {
                 node.source = ReadsFrom::Write(numbers[write]);
             }
         }
+        for writes in &mut sessions.writes {
+            budget.sort(writes, |write| write.session)?;
+        }
         Ok(sessions)
     }
 
@@ -237,16 +239,7 @@ impl Sessions {
             previous,
         });
         if source == ReadsFrom::Itself {
-            let writers = &mut self.writes[key as usize];
-            let writer = self
-                .writer_indices
-                .entry((key, session))
-                .or_insert_with(|| {
-                    let places = Vec::new();
-                    writers.push(Writer { session, places });
-                    writers.len() - 1
-                });
-            writers[*writer].places.push(place);
+            self.writes[key as usize].push(Position { session, place });
         }
         number
     }
@@ -257,6 +250,11 @@ impl Sessions {
 
     pub(super) fn len(&self) -> usize {
         self.nodes.len()
+    }
+
+    /// The numbers of all operations.
+    pub(super) fn numbers(&self) -> Range<u32> {
+        0..self.nodes.len() as u32
     }
 
     /// The number of keys.
@@ -271,7 +269,8 @@ impl Sessions {
 
     /// The numbers of all reads.
     pub(super) fn reads(&self) -> impl Iterator<Item = u32> {
-        (0..self.nodes.len() as u32).filter(|number| self.node(*number).source != ReadsFrom::Itself)
+        self.numbers()
+            .filter(|number| self.node(*number).source != ReadsFrom::Itself)
     }
 
     /// The number of the last operation of each session.
@@ -295,27 +294,26 @@ impl Sessions {
         self.node(number).previous
     }
 
-    /// The cost of calling [`Self::last_writes`] for this key, in steps of the checker's work limit: one step for each session that wrote
-    /// the key, and one more.
-    pub(super) fn writers(&self, key: u32) -> usize {
-        1 + self.writes[key as usize].len()
+    /// Whether any of these sessions wrote `key`.
+    pub(super) fn has_write(&self, key: u32, sessions: &Range<u32>) -> bool {
+        let writes = &self.writes[key as usize];
+        let first = writes.partition_point(|write| write.session < sessions.start);
+        writes
+            .get(first)
+            .is_some_and(|write| write.session < sessions.end)
     }
 
-    /// For each session, its last write of `key` among the operations in `past`. `past` is a vector clock: it says how many operations of
-    /// each session are included.
-    pub(super) fn last_writes<'a>(
-        &'a self,
+    /// The numbers of the writes of `key` that `session` has at these places.
+    pub(super) fn writes(
+        &self,
         key: u32,
-        past: &'a [u32],
-    ) -> impl Iterator<Item = u32> + 'a {
-        self.writes[key as usize].iter().filter_map(|writer| {
-            let session = writer.session as usize;
-            let writes_in_past = writer
-                .places
-                .partition_point(|place| *place < past[session]);
-            let place = *writer.places[..writes_in_past].last()?;
-            Some(self.sessions[session][place as usize])
-        })
+        session: u32,
+        places: Range<u32>,
+    ) -> impl DoubleEndedIterator<Item = u32> {
+        let writes = &self.writes[key as usize];
+        let index = |place| writes.partition_point(|write| *write < Position { session, place });
+        let writes = writes[index(places.start)..index(places.end)].iter();
+        writes.map(|write| self.sessions[write.session as usize][write.place as usize])
     }
 
     /// Builds a violation whose witness is the operations with these numbers.
