@@ -56,18 +56,28 @@ pub(super) fn tied_reads(history: &ParsedHistory, format: &Format) -> u64 {
         return 0;
     }
     let operations = &history.recording.operations;
-    let mut writes = Vec::from_iter(operations.iter().filter(|operation| has_written(operation)));
-    writes.sort_by_key(|write| (write.end, &write.key));
-    let tied = operations
-        .iter()
-        .filter(|read| has_result(read))
-        .filter(|read| {
-            let start = (read.start, &read.key);
-            let earlier = writes.partition_point(|write| (write.end, &write.key) < start);
-            let later = writes[earlier..].iter();
-            let mut tied = later.take_while(|write| (write.end, &write.key) == start);
-            tied.any(|write| write.process != read.process)
-        });
+    let writes = operations.iter().filter(|operation| has_written(operation));
+    let mut ends = Vec::from_iter(writes.map(|write| (write.end, &write.key, write.process)));
+    ends.sort_unstable();
+    // The reads come by their starts, so the writes that ended earlier are not needed again.
+    let mut later = ends.as_slice();
+    let reads = operations.iter().filter(|read| has_result(read));
+    let tied = reads.filter(|read| {
+        while let [(end, ..), rest @ ..] = later
+            && *end < read.start
+        {
+            later = rest;
+        }
+        if later.first().is_none_or(|(end, ..)| *end > read.start) {
+            return false;
+        }
+        let start = (read.start, &read.key);
+        let first = later.partition_point(|(end, key, _)| (*end, *key) < start);
+        let mut tied = later[first..]
+            .iter()
+            .take_while(|(end, key, _)| (*end, *key) == start);
+        tied.any(|(.., process)| *process != read.process)
+    });
     tied.count() as u64
 }
 

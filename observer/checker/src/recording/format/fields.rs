@@ -1,39 +1,44 @@
 //! The fields of an operation: those that a format knows, those that it misses, and those that it ignores.
 
-use smallvec::SmallVec;
 use std::borrow::Cow;
 
 /// The named fields of one operation. `T` is the type of a field's content in the format, such as unparsed EDN or a JSON value.
 pub(super) struct Fields<'a, T> {
     /// Each field's name and content. The content is `None` once it was taken.
-    entries: SmallVec<[(Cow<'a, str>, Option<T>); 10]>,
+    entries: Vec<(Cow<'a, str>, Option<T>)>,
 }
 
 impl<'a, T> Fields<'a, T> {
     pub(super) fn new(fields: impl IntoIterator<Item = (Cow<'a, str>, T)>) -> Self {
-        let entries = fields.into_iter().map(|(name, field)| (name, Some(field)));
-        Self {
-            entries: entries.collect(),
+        let mut all = Self {
+            entries: Vec::with_capacity(USUAL_COUNT),
+        };
+        for (name, field) in fields {
+            all.add(name, field);
         }
+        all
+    }
+
+    pub(super) fn add(&mut self, name: Cow<'a, str>, field: T) {
+        self.entries.push((name, Some(field)));
     }
 
     /// Takes the content of a field out; `None` if the field is missing. A field with exactly this name is preferred to one that is
     /// spelled differently. Fails if the field occurs twice.
     pub(super) fn take(&mut self, name: &str) -> Result<Option<T>, String> {
-        let is_exact = self
-            .entries
-            .iter()
-            .any(|(field_name, _)| field_name == name);
-        let mut named = self.entries.iter_mut().filter(|(field_name, _)| {
-            if is_exact {
-                field_name == name
-            } else {
-                is_same_name(field_name, name)
-            }
-        });
-        match (named.next(), named.next()) {
+        let index = match self.only(name, |field_name| field_name == name)? {
+            None => self.only(name, |field_name| is_same_name(field_name, name))?,
+            exact => exact,
+        };
+        Ok(index.and_then(|index| self.entries[index].1.take()))
+    }
+
+    /// The index of the field whose name `is_match` accepts. Fails if there are two.
+    fn only(&self, name: &str, is_match: impl Fn(&str) -> bool) -> Result<Option<usize>, String> {
+        let mut indices = (0..self.entries.len()).filter(|index| is_match(&self.entries[*index].0));
+        match (indices.next(), indices.next()) {
             (Some(_), Some(_)) => Err(format!("it has the field {name} twice")),
-            (field, _) => Ok(field.and_then(|(_, field)| field.take())),
+            (index, _) => Ok(index),
         }
     }
 
@@ -68,10 +73,10 @@ impl<'a, T> Fields<'a, T> {
 
     /// The names of the fields that were not taken, except for the extras that Jepsen always adds.
     pub(super) fn ignored(self) -> Vec<String> {
-        let left = self.entries.into_iter().filter(|(name, field)| {
+        let left = self.entries.iter().filter(|(name, field)| {
             field.is_some() && !JEPSEN_EXTRAS.iter().any(|usual| is_same_name(name, usual))
         });
-        left.map(|(name, _)| name.into_owned()).collect()
+        left.map(|(name, _)| name.to_string()).collect()
     }
 }
 
@@ -86,5 +91,7 @@ fn is_same_name(first: &str, second: &str) -> bool {
     letters(first).eq(letters(second))
 }
 
+/// Few operations have more fields than this.
+const USUAL_COUNT: usize = 8;
 /// Fields that Jepsen adds and no checker needs. They are not reported as ignored.
 const JEPSEN_EXTRAS: [&str; 3] = ["index", "error", "exception"];

@@ -84,10 +84,10 @@ impl<'a> Visitor<'a> for ObjectVisitor {
     }
 
     fn visit_map<M: MapAccess<'a>>(self, mut map: M) -> Result<Object<'a>, M::Error> {
-        let mut fields = Vec::with_capacity(8);
+        let mut fields = Fields::new([]);
         while let Some((FieldName(name), field)) = map.next_entry()? {
-            fields.push((name, field));
+            fields.add(name, field);
         }
-        Ok(Object(Fields::new(fields)))
+        Ok(Object(fields))
     }
 }
