@@ -15,6 +15,7 @@ use tidemark_console::terminal::{escaped, print};
 use tidemark_core::clock::Clock;
 use tidemark_core::event::{DetailLevel, Event, MultiKeyId};
 use tidemark_core::id::OperationId;
+use tidemark_history::Selection;
 use tidemark_metrics::cause::Cause;
 use tidemark_metrics::chains::DependencyTracker;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge};
@@ -23,7 +24,7 @@ use tidemark_plan_language::{Plan, describe};
 use tidemark_report::explain::{StorySubject, story_with_causes};
 use tidemark_runner::layout::layout_of_run;
 use tidemark_runner::name::{read, short, shortened};
-use tidemark_runner::record::replay::Replay;
+use tidemark_runner::record::replay::{Replay, selected_events};
 use tidemark_runner::record::{ClusterRecord, RunFolder, SweepFolder, choose_result};
 use tidemark_store_interface::system::OWN;
 
@@ -108,12 +109,14 @@ pub(super) fn explain(run: &Path, operation: Option<StorySubject>) -> anyhow::Re
         (false, _) => Replay::of(&folder, &record).class(ErrorClass::File)?,
     };
     let detail = replay.as_ref().map_or(plan.events, |_| DetailLevel::All);
-    let events = || {
-        replay
-            .as_ref()
-            .map_or_else(|| folder.events(&record), Replay::events)
+    let events: &dyn Fn(&Selection) -> _ = match &replay {
+        Some(replay) => &|selection| replay.selected_events(selection),
+        None => &{
+            let files = folder.history(&record).class(ErrorClass::File)?;
+            move |selection| selected_events(&files, selection)
+        },
     };
-    let events_so_far = events().class(ErrorClass::File)?;
+    let events_so_far = events(&Selection::All).class(ErrorClass::File)?;
     if let Some(first_run) = &first_run {
         let run = run.display();
         let first_run = first_run.display();
@@ -140,11 +143,7 @@ pub(super) fn explain(run: &Path, operation: Option<StorySubject>) -> anyhow::Re
     }
     let operation = match operation {
         Some(operation) => operation,
-        None => (replay.as_ref())
-            .map_or_else(
-                || folder.events_without_messages(&record),
-                Replay::events_without_messages,
-            )
+        None => events(&Selection::WithoutMessages)
             .and_then(|events| default_operation(events, plan))
             .class(ErrorClass::File)?
             .map(StorySubject::Operation)

@@ -223,7 +223,7 @@ impl Key<'_> {
     }
 
     /// The key as `0x` and its bytes in hex.
-    fn hex(&self) -> String {
+    pub(super) fn hex(&self) -> String {
         let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
         let digits = digits.filter_map(|digit| char::from_digit(digit.into(), 16));
         HEX.chars().chain(digits).collect()

@@ -62,6 +62,7 @@ mod order;
 mod placements;
 mod read;
 mod row;
+mod selection;
 #[cfg(feature = "service")]
 pub mod service;
 mod tail;
@@ -75,6 +76,7 @@ pub use order::{EVENTS_RANK, RANKS, rank};
 pub use placements::PlacedKeys;
 pub use read::{InvocationReader, OperationReader};
 pub use row::HistoryError;
+pub use selection::Selection;
 pub use tail::{HistoryTail, count_rows};
 pub use values::Values;
 pub use write::TableWriter;

@@ -21,7 +21,6 @@ pub struct EventReader<'a> {
     /// The events that have been read but may still be preceded by others, by their second and their [`rank`]. Each list is nearly sorted,
     /// which makes it cheap to sort them together.
     waiting: BTreeMap<(u64, u8), Vec<BufferedEvent>>,
-    skips_messages: bool,
     placed_keys: PlacedKeys,
     message_numbers: MessageNumbers,
     /// Events that place a key on new replicas. They have no time of their own, and wait to take that of the next row of their table.
@@ -55,14 +54,6 @@ impl<'a> EventReader<'a> {
         })
     }
 
-    /// Leaves out the events that say that a message was sent or received, and what its fate was. They are most of a history.
-    #[must_use]
-    pub fn without_messages(mut self) -> Self {
-        self.tables.retain(|table| table.index != FATES);
-        self.skips_messages = true;
-        self
-    }
-
     /// The number of incomplete last lines, in files that have been read to the end.
     pub fn truncated(&self) -> u64 {
         self.truncated
@@ -89,9 +80,6 @@ impl<'a> EventReader<'a> {
             }
             return Ok(());
         };
-        if self.skips_messages && table.index == EVENTS && read::is_message(&row) {
-            return Ok(());
-        }
         let line = row.line();
         let event = read::event(table.index, &mut row);
         let event = event.unwrap_or_else(|error| {
@@ -243,8 +231,6 @@ pub const RANKS: usize = 5;
 pub const EVENTS_RANK: u8 = 2;
 /// The index of `events.csv` in [`FILES`].
 const EVENTS: usize = 1;
-/// The index of `fates.csv` in [`FILES`].
-const FATES: usize = 2;
 /// The index of `faults.csv` in [`FILES`].
 const FAULTS: usize = 3;
 /// An event is held back until every file has been read this far beyond its time, in case an earlier event is still to come.

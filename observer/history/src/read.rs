@@ -29,26 +29,20 @@ pub(super) fn event(table: usize, row: &mut Row<'_>) -> Result<Event, HistoryErr
     PARSERS[table](row)
 }
 
-/// True if a row of `events.csv` says that a message was sent or received.
-pub(super) fn is_message(row: &Row<'_>) -> bool {
-    let event = row.text(const { Column::of(EVENTS, "event") });
-    matches!(event, Ok("sent" | "received"))
-}
-
 /// A row's line number and its parsed content. An error concerns only this row, so the next one can still be read.
 pub(crate) type ParsedRow<T> = Result<(u64, T), HistoryError>;
 
 /// The index of `ops.csv` in [`FILES`].
 const OPS_TABLE: usize = 0;
 /// The index of `events.csv` in [`FILES`].
-const EVENTS_TABLE: usize = 1;
+pub(super) const EVENTS_TABLE: usize = 1;
 
 // The columns of each table.
-const OPS: &[&str] = COLUMNS[OPS_TABLE];
-const EVENTS: &[&str] = COLUMNS[EVENTS_TABLE];
-const FATES: &[&str] = COLUMNS[2];
+pub(super) const OPS: &[&str] = COLUMNS[OPS_TABLE];
+pub(super) const EVENTS: &[&str] = COLUMNS[EVENTS_TABLE];
+pub(super) const FATES: &[&str] = COLUMNS[2];
 const FAULTS: &[&str] = COLUMNS[3];
-const UPKEEP: &[&str] = COLUMNS[4];
+pub(super) const UPKEEP: &[&str] = COLUMNS[4];
 
 /// Reads only the operations in `ops.csv`.
 pub struct OperationReader<'a>(RowReader<'a>);

@@ -165,7 +165,7 @@ fn is_width_of_a_format(file: &str, columns: &[&str], width: usize) -> bool {
 
 /// The index of a column, looked up at compile time.
 #[derive(Clone, Copy)]
-pub(super) struct Column(usize);
+pub(super) struct Column(pub(super) usize);
 
 impl Column {
     /// Finds a column by its name. In a `const` block, an unknown name is a compile error.

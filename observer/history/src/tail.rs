@@ -72,7 +72,13 @@ pub fn count_rows(mut table: File) -> io::Result<u64> {
         // Quotes are rare. Without them, the processor can compare many bytes at once.
         let block = &buffer[..length];
         if !is_quoted && !block.contains(&b'"') {
-            rows += block.iter().filter(|byte| **byte == b'\n').count() as u64;
+            // A count that fits into a byte keeps the comparisons side by side.
+            let count = |part: &[u8]| {
+                part.iter().fold(0_u8, |count, byte| {
+                    count.wrapping_add(u8::from(*byte == b'\n'))
+                })
+            };
+            rows += block.chunks(128).map(count).map(u64::from).sum::<u64>();
             continue;
         }
         for byte in block {

@@ -38,6 +38,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
+use tidemark_history::Selection;
 use tidemark_metrics::cause::{
     Attribution, Cause, ClusterLayout, Evidence, FailureReason, RepairMechanism,
 };
@@ -61,7 +62,7 @@ pub fn story<I, E>(
     operation: OperationId,
     view: ConflictModel,
     time_scale: f64,
-    events: impl FnMut() -> Result<I, E>,
+    mut events: impl FnMut() -> Result<I, E>,
 ) -> Result<Option<String>, E>
 where
     I: Iterator<Item = Result<Event, E>>,
@@ -71,12 +72,13 @@ where
         view,
         time_scale,
         &ClusterLayout::default(),
-        events,
+        |_| events(),
     )?
     .map(|(story, _)| story))
 }
 
-/// Like [`story`], but also returns the cause for each replica that answered without the missed write.
+/// Like [`story`], but also returns the cause for each replica that answered without the missed write. `events` need only return
+/// the events that it is asked for.
 ///
 /// # Errors
 /// Any error of `events`.
@@ -85,20 +87,20 @@ pub fn story_with_causes<I, E>(
     view: ConflictModel,
     time_scale: f64,
     layout: &ClusterLayout,
-    mut events: impl FnMut() -> Result<I, E>,
+    mut events: impl FnMut(&Selection) -> Result<I, E>,
 ) -> Result<Option<(String, Vec<Cause>)>, E>
 where
     I: Iterator<Item = Result<Event, E>>,
 {
     // The first pass judges the operation. Only then is it known which write it missed, and so which events belong to its story.
     let mut first_pass = FirstPass::new(subject, view, time_scale, layout);
-    let read_until = first_pass.read(events()?)?;
+    let read_until = first_pass.read(events(&Selection::All)?)?;
     let Some(mut explained) = first_pass.take_subject() else {
         return Ok(None);
     };
 
     // The second pass collects those events. They also tell how the key was repaired and overwritten after the first pass had stopped.
-    let excerpt = Excerpt::of(&explained.subject, events()?)?;
+    let excerpt = Excerpt::of(&explained.subject, events)?;
     let finder = &mut first_pass.finder;
     let mut later = (excerpt.events.iter()).skip_while(|event| event.at() <= read_until);
     let mut lookahead = Lookahead::default();

@@ -129,9 +129,10 @@ fn why(history: &str, name: &str) -> String {
     };
     let events = || Ok::<_, Infallible>(script.events.iter().cloned().map(Ok));
     let layout = ClusterLayout::default();
-    let (story, _) = story_with_causes(subject, ConflictModel::OneValue, 1.0, &layout, events)
-        .unwrap()
-        .unwrap();
+    let (story, _) =
+        story_with_causes(subject, ConflictModel::OneValue, 1.0, &layout, |_| events())
+            .unwrap()
+            .unwrap();
     story
 }
 

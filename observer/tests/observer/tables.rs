@@ -5,6 +5,7 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
+use std::io::Cursor;
 use std::time::Duration;
 use tidemark_core::event::{
     DeliveryOutcome, Direction, Event, EventGap, FaultSpan, FaultTargets, Invocation,
@@ -14,7 +15,7 @@ use tidemark_core::event::{
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
-use tidemark_history::{EventReader, FILES, TableWriter};
+use tidemark_history::{EventReader, FILES, Selection, TableWriter};
 
 fn written(events: &[Event]) -> [Vec<u8>; 5] {
     let mut files: [Vec<u8>; 5] = Default::default();
@@ -221,16 +222,36 @@ proptest! {
         prop_assert_eq!(found, events);
     }
 
-    /// If this fails, `why` picks its operation from other events than the history has.
+    /// If this fails, `why` picks its operation from other events than the history has, or its story lacks an event.
     #[test]
-    fn only_messages_are_left_out_on_request(mut events in vec(event(), 0..30)) {
+    fn a_selection_has_the_events_that_it_names(mut events in vec(event(), 0..60), key in key(), subject in id()) {
         events.retain(|event| !matches!(event, Event::Placed { .. }));
         events.sort_by_key(Event::at);
         let files = written(&events);
-        let (mut expected, _, _) = read(&files).expect("what was written can be read");
-        expected.retain(|event| !matches!(event, Event::Sent { .. } | Event::Received { .. } | Event::Fate(_)));
-        let reader = EventReader::new(files.each_ref().map(|file| &file[..])).unwrap();
-        prop_assert_eq!(Vec::from_iter(reader.without_messages().map(Result::unwrap)), expected);
+        let (all, _, _) = read(&files).expect("what was written can be read");
+        let has_all = |selection: Selection, is_named: &dyn Fn(&Event) -> bool| {
+            let selected = selection.read(files.each_ref().map(Cursor::new)).unwrap();
+            selected.map(Result::unwrap).filter(is_named).eq(all.iter().filter(|event| is_named(event)).cloned())
+        };
+        let is_no_message = |event: &Event| !matches!(event, Event::Sent { .. } | Event::Received { .. } | Event::Fate(_));
+        prop_assert!(has_all(Selection::WithoutMessages, &is_no_message));
+
+        // Random names rarely meet, so those of an event are taken if there is one.
+        let stored = all.iter().find_map(|event| if let Event::Stored(stored) = event { Some(stored) } else { None });
+        let key = stored.map_or(key, |stored| stored.key.clone());
+        let sent = all.iter().find_map(|event| if let Event::Sent { operation, .. } = event { Some(*operation) } else { None });
+        let subject = sent.unwrap_or(subject);
+        let is_about = |event: &Event| match event {
+            Event::Invoked(write) => write.key == key,
+            Event::Returned(operation) => operation.key == key || operation.id == subject,
+            Event::Stored(stored) => stored.key == key,
+            Event::Sent { operation, .. } | Event::Received { operation, .. } | Event::Refused { operation, .. } => *operation == subject,
+            Event::Upkeep(upkeep) => upkeep.operation == subject,
+            Event::Fate(fate) => fate.faulty,
+            _ => true,
+        };
+        let selection = Selection::About { key: key.clone(), operations: vec![subject] };
+        prop_assert!(has_all(selection, &is_about));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::Event;
 use tidemark_core::id::NodeId;
+use tidemark_history::Selection;
 use tidemark_metrics::messages::MessageId;
 
 /// What happened to an operation's key and to the cluster, and the messages of the operation and of the write that it missed.
@@ -22,13 +23,19 @@ pub(super) struct Excerpt {
 }
 
 impl Excerpt {
-    /// Reads all events of a run. The story may go on until the run's end: a hint is delivered late, or a replica restarts.
-    pub(super) fn of<E>(
+    /// Reads the events of a run to its end, since the story may go on until then: a hint is delivered late, or a replica restarts.
+    pub(super) fn of<I: Iterator<Item = Result<Event, E>>, E>(
         subject: &FoundOperation,
-        events: impl Iterator<Item = Result<Event, E>>,
+        events: impl FnOnce(&Selection) -> Result<I, E>,
     ) -> Result<Self, E> {
+        let own = &subject.operation;
+        // This must include every event that `add` keeps.
+        let selection = Selection::About {
+            key: own.key.clone(),
+            operations: [&[own.id], subject.missed.as_slice(), &own.versions].concat(),
+        };
         let mut excerpt = Self::default();
-        for event in events {
+        for event in events(&selection)? {
             excerpt.add(subject, event?);
         }
         Ok(excerpt)

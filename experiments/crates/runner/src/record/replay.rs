@@ -4,13 +4,14 @@ use super::RunFolder;
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_harness::backend::RunContext;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::fingerprint::Fingerprint;
-use tidemark_history::{EventReader, FILES, rank};
+use tidemark_history::{FILES, Selection, rank};
 use tidemark_plan_language::Plan;
 use tidemark_sim::{EventCount, MessageFilter, Simulation};
 
@@ -85,18 +86,18 @@ impl Replay {
 
     /// The run's events, simulated lazily. Events with the same time come in the order that they have in the history's files.
     pub fn events(&self) -> anyhow::Result<RunEvents> {
-        self.events_with(MessageFilter::All)
+        self.selected_events(&Selection::All)
     }
 
-    /// Like [`Self::events`], but faster, because nearly all events about messages are left out.
-    pub fn events_without_messages(&self) -> anyhow::Result<RunEvents> {
-        self.events_with(MessageFilter::Few {
-            is_reported: |_| false,
-            late: Duration::MAX,
-        })
-    }
-
-    fn events_with(&self, messages: MessageFilter) -> anyhow::Result<RunEvents> {
+    /// Like [`Self::events`], but may leave out those that are not in the `selection`.
+    pub fn selected_events(&self, selection: &Selection) -> anyhow::Result<RunEvents> {
+        let messages = match selection {
+            Selection::All | Selection::About { .. } => MessageFilter::All,
+            Selection::WithoutMessages => MessageFilter::Few {
+                is_reported: |_| false,
+                late: Duration::MAX,
+            },
+        };
         let mut batches = self.batches(messages)?;
         let mut ready = VecDeque::new();
         let mut moment = Vec::<Event>::new();
@@ -140,15 +141,18 @@ impl RunFolder {
 
     /// The events in the files of the run's history.
     pub fn events(&self, record: &RunManifest) -> anyhow::Result<RunEvents> {
-        let events = EventReader::new(self.history(record)?)?;
-        Ok(Box::new(events.map(|event| Ok(event?))))
+        selected_events(&self.history(record)?, &Selection::All)
     }
+}
 
-    /// Like [`Self::events`], but faster, because the events about messages are left out.
-    pub fn events_without_messages(&self, record: &RunManifest) -> anyhow::Result<RunEvents> {
-        let events = EventReader::new(self.history(record)?)?.without_messages();
-        Ok(Box::new(events.map(|event| Ok(event?))))
-    }
+/// Reads the events of a `selection`, and maybe others, from the files of a history. An earlier reader of these files must not be used again.
+pub fn selected_events(
+    files: &[File; FILES.len()],
+    selection: &Selection,
+) -> anyhow::Result<RunEvents> {
+    let [operations, events, fates, faults, upkeep] = files.each_ref().map(File::try_clone);
+    let events = selection.read([operations?, events?, fates?, faults?, upkeep?])?;
+    Ok(Box::new(events.map(|event| Ok(event?))))
 }
 
 /// A simulation that yields its events batch by batch.
