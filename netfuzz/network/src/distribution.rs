@@ -8,6 +8,7 @@
 mod gamma;
 mod normal;
 mod percentiles;
+pub mod samples;
 mod solve;
 
 pub use percentiles::Percentiles;
@@ -80,28 +81,13 @@ pub enum DistributionSpec {
     /// Measured percentiles, like `{ p50 = "1ms", p99 = "20ms" }`; lognormal between and beyond them.
     Percentiles(Percentiles),
     /// Measured latencies, each equally likely.
-    Samples(#[schemars(with = "Samples")] Vec<Span>),
+    Samples(
+        #[serde(with = "samples")]
+        #[schemars(with = "samples::Samples")]
+        Vec<Span>,
+    ),
     /// One of several distributions, chosen at random.
     Mixture(Vec<MixtureComponent>),
-}
-
-/// Measured latencies, each equally likely: a list, or a column of a CSV file.
-// Loading a plan replaces the file with the list.
-#[derive(JsonSchema)]
-#[serde(untagged, deny_unknown_fields)]
-#[expect(dead_code, reason = "it is there for its schema")]
-enum Samples {
-    /// The latencies.
-    List(Vec<Span>),
-    /// A file of latencies: a table, or the output of a tool such as ping.
-    File {
-        /// The path of the file, relative to the plan.
-        file: String,
-        /// The name of the column; needed if several could hold latencies.
-        column: Option<String>,
-        /// The unit of its numbers, like `us`; by default what the file says, or else `ms`.
-        unit: Option<String>,
-    },
 }
 
 /// One of the distributions in a mixture.

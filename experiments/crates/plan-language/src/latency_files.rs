@@ -6,6 +6,7 @@ mod format;
 mod numbers;
 mod omissions;
 pub(crate) mod row;
+pub mod stored;
 mod table;
 mod text;
 mod unit;
@@ -24,6 +25,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use thiserror::Error;
 use tidemark_console::diagnostic::error::PlanError;
 use tidemark_console::diagnostic::path::Path;
+use tidemark_network::Distribution;
+use tidemark_network::distribution::DistributionSpec;
 
 /// An error in a file, with its line.
 #[derive(Debug, Error)]
@@ -184,7 +187,9 @@ fn distribution_options(file: &str, column: &LatencyColumn) -> Result<Options, S
             ));
         }
         Ok(samples) => {
-            json!({ SAMPLES: samples.iter().copied().map(column::span).collect::<Vec<_>>() })
+            let samples =
+                DistributionSpec::Samples(samples.iter().copied().map(column::span).collect());
+            json!(Distribution::try_from(samples).map_err(|error| error.to_string())?)
         }
         Err(distribution) => json!(distribution),
     };
@@ -193,7 +198,7 @@ fn distribution_options(file: &str, column: &LatencyColumn) -> Result<Options, S
 
 /// The longest accepted latency, about a month. Anything longer must be in the wrong unit.
 pub const LONGEST_MS: f64 = 2.6e9;
-/// The limit on the latency samples in a plan, because every run stores them in its manifest.
+/// The limit on the latency samples in a plan, because every run holds them in memory.
 const MAX_SAMPLES_IN_PLAN: usize = 1_000_000;
 const SAMPLES: &str = "samples";
 const FILE: &str = "file";

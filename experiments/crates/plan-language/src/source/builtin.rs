@@ -1,6 +1,7 @@
 //! The built-in plans, and how a plan is found by its name, its file, or the results that it left.
 
 use crate::folder_name::folder_name;
+use crate::latency_files::stored::read_manifest;
 use crate::source::files::{FileRecord, folder_of_plan, working_folder};
 use crate::source::migrate::upgraded;
 use crate::source::sources::ProtocolSources;
@@ -12,7 +13,6 @@ use std::path::Path;
 use tidemark_console::bundle::{plan_names, plans};
 use tidemark_console::diagnostic::source::{Source, SourceKind};
 use tidemark_console::diagnostic::{MissingPlan, source};
-use tidemark_console::limited::{MAX_RESULT_BYTES, read_at_most};
 use tidemark_console::suggestion::{meant, meant_closely};
 
 /// The name of each built-in plan, with the question that its experiment answers (the plan's key `question`).
@@ -117,7 +117,7 @@ fn similar_file(missing: &Path) -> Option<String> {
 
 /// Reads the name and the text of the plan from a result's manifest. The text has every default as it was when the plan ran.
 fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
-    let manifest: Value = serde_json::from_slice(&read_at_most(manifest, MAX_RESULT_BYTES)?)?;
+    let manifest: Value = serde_json::from_slice(&read_manifest(manifest)?)?;
     // A sweep keeps its name inside, and its back-ends in the plan.
     let name = manifest
         .get("name")
@@ -173,7 +173,7 @@ impl LayerFiles {
     }
 
     fn of_result(result: &Path) -> Option<Self> {
-        let manifest = read_at_most(&result.join(MANIFEST), MAX_RESULT_BYTES).ok()?;
+        let manifest = read_manifest(&result.join(MANIFEST)).ok()?;
         let manifest: Value = serde_json::from_slice(&manifest).ok()?;
         // Without a record of the files, their names are absolute, or relative to the folder in which the command runs.
         let record = FileRecord::deserialize(&manifest["files"])

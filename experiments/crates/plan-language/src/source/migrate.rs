@@ -3,7 +3,10 @@
 //! This is a step of `tidemark_runner::migrate`. It is here because a folder of results can stand wherever a plan can.
 
 use crate::faults::members::MemberChange;
+use crate::keys::VARY;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
+use tidemark_network::Distribution;
 use toml::{Table, Value as Toml};
 use toml_edit::visit_mut::{VisitMut, visit_table_like_kv_mut, visit_table_like_mut};
 use toml_edit::{DocumentMut, InlineTable, Item, KeyMut, TableLike, table, value};
@@ -12,7 +15,7 @@ use toml_edit::{DocumentMut, InlineTable, Item, KeyMut, TableLike, table, value}
 #[must_use]
 pub fn upgraded(stored: &str, format: u32) -> String {
     let text = with_empty_lists_on_top(stored);
-    if is_current(stored, format) {
+    if is_current(stored, format) && !stored.contains("samples = [") {
         return text;
     }
     let Ok(mut document) = text.parse::<DocumentMut>() else {
@@ -41,6 +44,7 @@ pub fn upgraded(stored: &str, format: u32) -> String {
     if has_normal_phi(&text, format) {
         NormalPhi.visit_document_mut(&mut document);
     }
+    PackedSamples.visit_document_mut(&mut document);
     document.to_string()
 }
 
@@ -58,7 +62,7 @@ pub fn has_normal_phi(stored: &str, format: u32) -> bool {
 }
 
 /// True if the plan is seen to be of this release without being parsed. Opening a sweep would otherwise parse the plan of each of its runs
-/// several times, with all the latencies that it lists.
+/// several times.
 fn is_current(stored: &str, format: u32) -> bool {
     let (_, sim) = stored.split_once("\n[sim]\n").unwrap_or_default();
     let mut keys = sim.lines().take_while(|line| !line.starts_with('['));
@@ -81,6 +85,25 @@ impl VisitMut for NormalPhi {
             phi.entry("model").or_insert(value("normal"));
         }
         visit_table_like_kv_mut(self, key, item);
+    }
+}
+
+/// Packs long lists of latencies, so that the plan compares as equal to today's plan with the same latencies.
+struct PackedSamples;
+
+impl VisitMut for PackedSamples {
+    fn visit_table_like_kv_mut(&mut self, key: KeyMut<'_>, item: &mut Item) {
+        if key.get() == "samples"
+            && let Some(list) = item.as_array()
+            && let list = Vec::from_iter(list.iter().map(toml_edit::Value::as_str))
+            && let Ok(samples) = Distribution::deserialize(json!({ "samples": list }))
+            && let Some(packed) = json!(samples)["samples"].as_str()
+        {
+            *item = value(packed);
+        } else if key.get() != VARY {
+            // The cases of a sweep stay as they were written, because they name its cells.
+            visit_table_like_kv_mut(self, key, item);
+        }
     }
 }
 
@@ -172,6 +195,19 @@ mod tests {
             let found = [models(plan, 6), models(&timed, 5), models(&timed, 6)];
             assert_eq!(found, [1, 1, 0], "{plan}");
         }
+    }
+
+    /// If this fails, `compare` says that an earlier result had other latencies than its repeat, or the cells of a sweep get other names.
+    #[test]
+    fn long_lists_of_latencies_are_packed() {
+        let samples = format!("{{ samples = {:?} }}", ["1us"; 101]);
+        let stored = format!(
+            "[[network]]\nlatency = {samples}\n[vary]\n'network[0].latency' = [{samples}]\n"
+        );
+        let plan: Table = upgraded(&stored, 5).parse().unwrap();
+        let packed = format!("steps-ns:1000{}", "+0".repeat(100));
+        assert_eq!(plan["network"][0]["latency"]["samples"], packed.into());
+        assert_eq!(plan["vary"], stored.parse::<Table>().unwrap()["vary"]);
     }
 
     /// If this fails, an earlier run of a preset on real processes cannot be opened, or is repeated with TCP.

@@ -82,7 +82,7 @@ fn rewrite(plan: &str, visitor: NameVisitor<'_>) -> String {
     document.to_string()
 }
 
-/// False for most plans, which then need not be parsed. The plan of every run of a sweep comes here, and may list a million latencies.
+/// False for most plans, which then need not be parsed. The plan of every run of a sweep comes here.
 fn may_name_files(plan: &str) -> bool {
     plan.contains("file") || plan.contains(PLAN_FOLDER)
 }
