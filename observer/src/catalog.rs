@@ -14,7 +14,7 @@ use crate::definition::{
 };
 use crate::metric::over_time::strategy;
 use crate::metric::{DEFINITIONS, ReportSection, freshness};
-use std::collections::BTreeMap;
+use tidemark_stats::lookup::FastMap;
 
 /// A distribution of which a run reports the mean, four percentiles and the maximum.
 #[derive(Clone, Copy, Debug)]
@@ -71,7 +71,7 @@ pub(crate) struct Catalog {
     /// The figures that stand alone, and were not generated as the statistics of a distribution. In the order of their definitions.
     pub(crate) singles: Vec<FigureDefinition<'static>>,
     pub(crate) distributions: Vec<DistributionFigures>,
-    pub(crate) by_name: BTreeMap<&'static str, FigureDefinition<'static>>,
+    pub(crate) by_name: FastMap<&'static str, FigureDefinition<'static>>,
     /// The figures as their metrics define them, each with the part of a run's report that it belongs to.
     pub(crate) with_sections: Vec<(FigureDefinition<'static>, ReportSection)>,
     /// The figures that every sweep computes, in the order of its tables.

@@ -330,8 +330,7 @@ impl FigureDefinition<'_> {
     /// The observations that `coverage` lists as missing, and that could have changed this figure. Those of other phases or sites than the
     /// figure's are left out.
     pub fn missing_observations(&self, coverage: &Coverage) -> Vec<MissingObservations> {
-        let mut all = coverage.missing.clone();
-        all.retain(|missing| {
+        let relevant = coverage.missing.iter().filter(|missing| {
             // An outage belongs to the phase in which it begins, but an operation of any later phase may end it.
             let may_end_outage = missing.kind != ObservationKind::Outage
                 && self.basis.missing.contains(&ObservationKind::Outage);
@@ -356,6 +355,7 @@ impl FigureDefinition<'_> {
             };
             is_lacked && is_in_phase && is_at_site
         });
+        let mut all = Vec::from_iter(relevant.cloned());
         // What may belong to another scope leaves this figure in doubt, but proves nothing about it.
         for missing in &mut all {
             let may_be_elsewhere = self.phase.is_some() && missing.phases.is_none()

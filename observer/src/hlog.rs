@@ -13,7 +13,7 @@ use hdrhistogram::serialization::{Deserializer, V2DeflateSerializer};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_stats::predict::Prediction;
-use tidemark_stats::spread::{Distribution, MS, NEVER};
+use tidemark_stats::spread::{Distribution, MS, NEVER, bucket_end};
 
 /// A text that is not a valid histogram log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,10 +95,11 @@ pub fn predicted(prediction: &Prediction) -> String {
     write(Duration::ZERO, Duration::ZERO, &distributions)
 }
 
-/// Parses a histogram log into its histograms, by tag. The histogram `t_star` has the times that writes took to become visible. A comment
-/// in the log counts the writes that never did, and they are added to that histogram with the time `NEVER`.
-pub fn read(text: &str) -> Result<BTreeMap<String, Distribution>, HlogError> {
-    let mut histograms = BTreeMap::<String, Distribution>::new();
+/// Parses a histogram log into the [buckets](Distribution::buckets) of its histograms, by tag. The histogram `t_star` has the times that
+/// writes took to become visible. A comment in the log counts the writes that never did, and they are added to that histogram with the
+/// time `NEVER`.
+pub fn read(text: &str) -> Result<BTreeMap<String, Vec<(u64, u64)>>, HlogError> {
+    let mut histograms = BTreeMap::new();
     for (line, entry) in (1..).zip(IntervalLogIterator::new(text.as_bytes())) {
         let Ok(LogEntry::Interval(entry)) = entry else {
             entry.map_err(|_| HlogError { line })?;
@@ -113,9 +114,7 @@ pub fn read(text: &str) -> Result<BTreeMap<String, Distribution>, HlogError> {
         let name = entry
             .tag()
             .map_or_else(String::new, |tag| tag.as_str().to_owned());
-        let buckets = histogram.iter_recorded();
-        let counts = buckets.map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
-        histograms.insert(name, counts.collect());
+        histograms.insert(name, filled_buckets(&histogram));
     }
     for (line, text) in (1..).zip(text.lines()) {
         let comment = text.strip_prefix('#');
@@ -124,9 +123,28 @@ pub fn read(text: &str) -> Result<BTreeMap<String, Distribution>, HlogError> {
         };
         let never: u64 = never.parse().map_err(|_| HlogError { line })?;
         let times = histograms.get_mut(T_STAR).ok_or(HlogError { line })?;
-        times.add_many(NEVER, never);
+        times.push((NEVER, never));
+        *times = Distribution::from_iter(times.drain(..)).buckets();
     }
     Ok(histograms)
+}
+
+/// The upper end and the count of each bucket that is not empty. The library's iterator is slower, and also visits the thousands of buckets
+/// between 0 and the smallest other value.
+fn filled_buckets(histogram: &Histogram<u64>) -> Vec<(u64, u64)> {
+    let mut buckets = Vec::new();
+    let (least_positive, greatest) = (histogram.min_nz(), histogram.max());
+    let mut end = 0;
+    loop {
+        let count = histogram.count_at(end);
+        if count > 0 {
+            buckets.push((end, count));
+        }
+        if end >= greatest {
+            return buckets;
+        }
+        end = bucket_end(least_positive.max(end + 1));
+    }
 }
 
 /// The name of the log in a run's folder.
@@ -141,25 +159,21 @@ const IN_MEMORY: &str = "writing to memory cannot fail";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
 
-    #[test]
-    fn what_was_written_is_read_to_the_last_count() {
-        let mut times = Distribution::default();
-        for ms in 0..500 {
-            times.add(ms * ms * 1_000);
+    proptest! {
+        /// If this fails, sweeps read other distributions than the library has written.
+        #[test]
+        fn what_was_written_is_read_to_the_last_count(
+            counts in vec((0..50_u32, 0..4_096_u64, prop_oneof![1..3_u64, 1..1_u64 << 40]), 0..60),
+        ) {
+            let times = counts.into_iter().map(|(shift, digits, count)| (digits << shift, count));
+            let times = Distribution::from_iter(times);
+            let second = Duration::from_secs(1);
+            let text = write(second, 19 * second, &[("a".to_owned(), times.clone())]);
+            prop_assert_eq!(&read(&text).unwrap()["a"], &times.buckets());
         }
-        let second = Duration::from_secs(1);
-        let text = write(
-            second,
-            19 * second,
-            &[
-                ("a".to_owned(), times.clone()),
-                ("none".to_owned(), Distribution::default()),
-            ],
-        );
-        let read = read(&text).unwrap();
-        assert_eq!(read["a"], times);
-        assert_eq!(read["none"].count(), 0);
     }
 
     /// If this fails, other tools report a t-visibility of hours, or sweeps count writes that never arrived as visible.
@@ -175,11 +189,11 @@ mod tests {
         let text = log(T_STAR);
         assert!(text.contains("\n#t_star_never=3\n"), "{text}");
         let seen_by_others = &read(&text.replace(NEVER_VISIBLE, "")).unwrap()[T_STAR];
-        assert_eq!(seen_by_others.buckets(), [(1_000, 7)]);
+        assert_eq!(seen_by_others, &[(1_000, 7)]);
         let with_sentinel = log("other").replace("Tag=other", "Tag=t_star");
         for text in [&text, &with_sentinel] {
             let found = &read(text).unwrap()[T_STAR];
-            assert_eq!(found, &times, "{text}");
+            assert_eq!(found, &times.buckets(), "{text}");
         }
         assert!(read(&text.replace("never=3", "never=some")).is_err());
     }

@@ -22,6 +22,7 @@ mod facts;
 mod fault_log;
 mod figures_of_run;
 pub mod hlog;
+pub mod json;
 pub mod judge;
 pub mod lean;
 pub mod lookup;

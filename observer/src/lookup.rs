@@ -40,9 +40,10 @@ impl FigureDefinition<'static> {
     /// The figures that every sweep computes ([`FigureDefinition::all`]), followed by the other figures that a run can have. Those whose
     /// name has the placeholder `N`, such as `side_N_available`, are left out.
     pub fn known() -> impl DoubleEndedIterator<Item = &'static Self> {
-        let others = CATALOG.by_name.values();
         let is_listed = |figure: &&Self| figure.numbering.is_none() && !is_in_every_sweep(figure);
-        Self::all().chain(others.filter(is_listed))
+        let mut others = Vec::from_iter(CATALOG.by_name.values().filter(is_listed));
+        others.sort_unstable_by_key(|figure| figure.name);
+        Self::all().chain(others)
     }
 }
 

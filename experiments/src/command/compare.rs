@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::terminal::{escaped, print};
-use tidemark_report::doubts::WithDoubts;
+use tidemark_metrics::sweep::doubt::WithDoubts;
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary::{self, Verbosity};
 use tidemark_runner::compare::{JudgedComparison, RegressionLimit};

@@ -15,21 +15,6 @@ use tidemark_metrics::sweep::doubt::{Bias, Doubt, Doubts};
 use tidemark_metrics::sweep::{RunSummary, RunsByCell, estimate};
 use tidemark_verdict::{Coverage, MissingObservations, MissingValue, ObservationKind};
 
-/// Figures and their doubts, for one JSON object.
-#[derive(Serialize)]
-pub struct WithDoubts<'a, F, D> {
-    #[serde(flatten)]
-    figures: &'a F,
-    doubts: &'a D,
-}
-
-impl<'a, F, D> WithDoubts<'a, F, D> {
-    /// The object has the fields of `figures`, and then `doubts`.
-    pub const fn new(figures: &'a F, doubts: &'a D) -> Self {
-        Self { figures, doubts }
-    }
-}
-
 /// The columns that a doubt adds to a row of a CSV file.
 #[derive(Serialize)]
 pub struct DoubtColumns {
@@ -53,18 +38,17 @@ impl DoubtColumns {
 /// # Errors
 /// `hlog` is not a valid histogram log.
 pub fn summary(figures: &Figures, hlog: &str, scale: f64) -> Result<RunSummary, HlogError> {
-    let mut coverage = coverage::begin(Some(figures), Vec::new(), &[]).coverage;
-    coverage.undo_time_scale(scale);
     let mut run = RunSummary::of_run(figures, hlog, scale)?;
-    run.missing = coverage.missing;
-    run.missing.retain(can_bias);
-    run.missing.extend(losses::unchecked_fault(figures));
+    run.missing = missing_in(figures, scale);
     Ok(run)
 }
 
 /// The doubts of a single run. Without the text of its `histograms.hlog`, percentiles are doubted more readily.
 #[must_use]
 pub fn of_figures(figures: &Figures, hlog: &str) -> Doubts {
+    if missing_in(figures, 1.0).is_empty() {
+        return Doubts::new();
+    }
     summary(figures, hlog, 1.0)
         .map_or_else(|_| Doubts::new(), |run| of_run(&run, run.measured_names()))
 }
@@ -90,15 +74,22 @@ pub fn of_run<'a>(run: &RunSummary, names: impl IntoIterator<Item = &'a str>) ->
 /// The doubts about the `estimates` of a cell with these `runs`.
 #[must_use]
 pub fn of_cell(estimates: &[Estimate], runs: &BTreeMap<u64, RunSummary>) -> Doubts {
-    let names = || estimates.iter().map(|estimate| estimate.metric.as_str());
-    let of_runs = Doubts::from_iter(runs.values().flat_map(|run| of_run(run, names())));
     let coverage = lacking(runs.values().flat_map(|run| run.missing.clone()).collect());
-    let doubts = estimates.iter().filter_map(|measured| {
-        let (doubt, is_large) = weigh(measured, &coverage, runs)?;
-        let name = measured.metric.clone();
-        (is_large || of_runs.contains_key(&name)).then_some((name, doubt))
-    });
-    doubts.collect()
+    let weighed = estimates
+        .iter()
+        .filter_map(|measured| Some((&measured.metric, weigh(measured, &coverage, runs)?)));
+    let weighed = Vec::from_iter(weighed);
+
+    // A doubt that is small for the cell is shown all the same if a run has it.
+    let small = weighed.iter().filter(|(_, (_, is_large))| !is_large);
+    let small = small.map(|(name, _)| name.as_str());
+    let of_runs = Doubts::from_iter(runs.values().flat_map(|run| of_run(run, small.clone())));
+    let shown = weighed
+        .into_iter()
+        .filter(|(name, (_, is_large))| *is_large || of_runs.contains_key(*name));
+    shown
+        .map(|(name, (doubt, _))| (name.clone(), doubt))
+        .collect()
 }
 
 /// The doubts about the estimates of each cell of a sweep.
@@ -194,6 +185,14 @@ fn weigh(
         with_timeouts,
     };
     Some((doubt, at_least.is_some() || reach > TOLERANCE * flaw))
+}
+
+/// The observations that a run lacks, and that may put its figures in doubt. The run multiplied all times in its plan by `scale`.
+fn missing_in(figures: &Figures, scale: f64) -> Vec<MissingObservations> {
+    let mut coverage = coverage::begin(Some(figures), Vec::new(), &[]).coverage;
+    coverage.undo_time_scale(scale);
+    let missing = coverage.missing.into_iter().filter(can_bias);
+    missing.chain(losses::unchecked_fault(figures)).collect()
 }
 
 /// False if these observations put no value in doubt, although a goal may be undecided for lack of them.

@@ -111,11 +111,13 @@ impl fmt::Display for FigureName<'_> {
     }
 }
 
+/// Splits `text` at the first `separator`, which begins with a space. Most names have no space, and looking for one costs less than setting
+/// up a search for a text.
 fn split_off<'a>(text: &'a str, separator: &str) -> (&'a str, Option<&'a str>) {
-    match text.split_once(separator) {
-        Some((before, after)) => (before, Some(after)),
-        None => (text, None),
-    }
+    let mut spaces = text.match_indices(' ');
+    let found =
+        spaces.find_map(|(at, _)| Some((&text[..at], Some(text[at..].strip_prefix(separator)?))));
+    found.unwrap_or((text, None))
 }
 
 /// The prefix of figure names like `fresh_at_50ms`. That figure is the share of reads that see a write 50 ms after it completes.

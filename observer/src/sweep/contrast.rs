@@ -49,7 +49,7 @@ impl<'a> Contrast<'a> {
         let groups = (self.cells.each_ref()).map(|cells| PooledRuns::new(figure, method, cells));
         let runs: Vec<_> = groups.iter().flat_map(PooledRuns::runs).collect();
         let pool = SeedContributions::new(figure, method, &runs);
-        let sides = SeedGroups::new([&groups[0].seeds, &groups[1].seeds]);
+        let sides = SeedGroups::new(&pool, [&groups[0].seeds, &groups[1].seeds]);
         // The side with fewer seeds limits what can be said.
         let smaller = &groups[usize::from(groups[1].seeds.len() < groups[0].seeds.len())];
         let [Some(mut case), Some(mut baseline)] =
@@ -85,7 +85,7 @@ impl<'a> Contrast<'a> {
             } else {
                 combined([&case, &baseline], link, scale)
             };
-            let ends = ends.map(|ends| sides.widen(ends, &pool, scale));
+            let ends = ends.map(|ends| sides.widen(ends, scale));
             smaller.estimate(figure, Some(value), ends)
         };
         let difference = compare(|value| value);

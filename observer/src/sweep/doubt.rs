@@ -52,6 +52,21 @@ pub enum Bias {
 /// The doubts of a run or a cell, by the name of the figure.
 pub type Doubts = BTreeMap<String, Doubt>;
 
+/// Figures and their doubts, for one JSON object.
+#[derive(Serialize)]
+pub struct WithDoubts<'a, F, D> {
+    #[serde(flatten)]
+    figures: &'a F,
+    doubts: &'a D,
+}
+
+impl<'a, F, D> WithDoubts<'a, F, D> {
+    /// The object has the fields of `figures`, and then `doubts`.
+    pub const fn new(figures: &'a F, doubts: &'a D) -> Self {
+        Self { figures, doubts }
+    }
+}
+
 impl Doubt {
     /// The number to compare in place of the `measured` one. It is infinite for a latency that is a timeout.
     #[must_use]

@@ -13,20 +13,24 @@
 use super::pool::SeedContributions;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use std::cell::OnceCell;
 
-/// The seeds of the two groups of runs (sides) that a permutation test compares, as indices into a [`SeedContributions`].
-pub(super) struct SeedGroups {
+/// The seeds of the two groups of runs (sides) that a permutation test compares, as indices into `pool`.
+pub(super) struct SeedGroups<'a> {
+    pool: &'a SeedContributions,
     pub(super) seeds: [Vec<usize>; 2],
     /// For each seed that both sides have, its position on each side. A relabelling may swap only these two runs with each other.
     pairs: Vec<[usize; 2]>,
     /// The seeds that only one side has, as (side, position on that side).
     singles: Vec<(usize, usize)>,
+    /// The figure of each side in each random relabelling. The tests of a difference and of a ratio share them.
+    relabelled: OnceCell<Vec<[f64; 2]>>,
 }
 
-impl SeedGroups {
-    /// Pairs up the runs that have the same seed in the two groups that are compared. Each list of seeds must be in ascending order. The
-    /// resulting indices assume a [`SeedContributions`] that lists the first group's seeds, and then the second's.
-    pub(super) fn new(seeds: [&[u64]; 2]) -> Self {
+impl<'a> SeedGroups<'a> {
+    /// Pairs up the runs that have the same seed in the two groups that are compared. Each list of seeds must be in ascending order.
+    /// `pool` must list the first group's seeds, and then the second's.
+    pub(super) fn new(pool: &'a SeedContributions, seeds: [&[u64]; 2]) -> Self {
         let [first, second] = seeds.map(<[u64]>::len);
         let mut pairs = Vec::new();
         let mut singles = Vec::new();
@@ -43,6 +47,8 @@ impl SeedGroups {
             seeds: [(0..first).collect(), (first..first + second).collect()],
             pairs,
             singles,
+            relabelled: OnceCell::new(),
+            pool,
         }
     }
 
@@ -68,14 +74,9 @@ impl SeedGroups {
 
     /// Checks the 95% interval `ends` of a difference with a permutation test. If random relabellings of the runs often give as large a
     /// difference, returns the interval widened to include 0. `scale` is applied to each side's value before subtracting.
-    pub(super) fn widen(
-        &self,
-        ends: (f64, f64),
-        pool: &SeedContributions,
-        scale: impl Fn(f64) -> f64,
-    ) -> (f64, f64) {
+    pub(super) fn widen(&self, ends: (f64, f64), scale: impl Fn(f64) -> f64) -> (f64, f64) {
         if self.pairs.is_empty() || self.singles.is_empty() {
-            return self.widen_by_test(ends, pool, &scale);
+            return self.widen_by_test(ends, &scale);
         }
         // If only one side has further seeds, those could never change sides, and would keep the difference in every relabelling. So
         // either the shared seeds or all runs, taken as unpaired, must show it.
@@ -90,12 +91,15 @@ impl SeedGroups {
                 .map(|position| [position, position])
                 .collect(),
             singles: Vec::new(),
+            relabelled: OnceCell::new(),
+            pool: self.pool,
         };
         let (low, _) = ends;
-        let is_alike = (pool.value(&shared.seeds[0]) > pool.value(&shared.seeds[1])) == (low > 0.0);
+        let [first, second] = self.values(&shared.seeds);
+        let is_alike = (first > second) == (low > 0.0);
         if is_alike
             && shared.relabellings() >= MIN_RELABELLINGS
-            && shared.widen_by_test(ends, pool, &scale) == ends
+            && shared.widen_by_test(ends, &scale) == ends
         {
             return ends;
         }
@@ -107,38 +111,30 @@ impl SeedGroups {
             seeds: self.seeds.clone(),
             pairs: Vec::new(),
             singles,
+            relabelled: OnceCell::new(),
+            pool: self.pool,
         }
-        .widen_by_test(ends, pool, &scale)
+        .widen_by_test(ends, &scale)
     }
 
     /// Checks the confidence interval `ends` of a difference with a permutation test. Returns the interval unchanged if the difference is
     /// significant or cannot be tested. Otherwise widens it to include 0.
-    fn widen_by_test(
-        &self,
-        ends: (f64, f64),
-        pool: &SeedContributions,
-        scale: &dyn Fn(f64) -> f64,
-    ) -> (f64, f64) {
+    fn widen_by_test(&self, ends: (f64, f64), scale: &dyn Fn(f64) -> f64) -> (f64, f64) {
         let (low, high) = ends;
         if (low <= 0.0 && high >= 0.0) || self.relabellings() < MIN_RELABELLINGS {
             return ends;
         }
-        let difference = |[first, second]: &[Vec<usize>; 2]| {
-            let difference = scale(pool.value(first)) - scale(pool.value(second));
+        let difference = |[first, second]: [f64; 2]| {
+            let difference = scale(first) - scale(second);
             if difference.is_nan() {
                 f64::INFINITY
             } else {
                 difference.abs()
             }
         };
-        let observed = difference(&self.seeds);
-        let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
-        let mut drawn = self.seeds.clone();
-        let mut relabelled: Vec<f64> = Vec::with_capacity(DRAWS);
-        for _ in 0..DRAWS {
-            self.relabel(&mut drawn, &mut rng);
-            relabelled.push(difference(&drawn));
-        }
+        let [first, second] = self.values(&self.seeds);
+        let observed = difference([first, second]);
+        let mut relabelled = Vec::from_iter(self.relabelled().iter().copied().map(difference));
         relabelled.sort_unstable_by(f64::total_cmp);
         let threshold = relabelled[DRAWS - DRAWS / 20];
         // Sums in another order may differ in their last bits.
@@ -150,8 +146,25 @@ impl SeedGroups {
         } else {
             observed
         };
-        let value = scale(pool.value(&self.seeds[0])) - scale(pool.value(&self.seeds[1]));
+        let value = scale(first) - scale(second);
         (low.min(value - threshold), high.max(value + threshold))
+    }
+
+    /// The figure of each of two sides.
+    fn values(&self, sides: &[Vec<usize>; 2]) -> [f64; 2] {
+        sides.each_ref().map(|seeds| self.pool.value(seeds))
+    }
+
+    fn relabelled(&self) -> &[[f64; 2]] {
+        self.relabelled.get_or_init(|| {
+            let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
+            let mut drawn = self.seeds.clone();
+            let draw = || {
+                self.relabel(&mut drawn, &mut rng);
+                self.values(&drawn)
+            };
+            std::iter::repeat_with(draw).take(DRAWS).collect()
+        })
     }
 
     /// Randomly reassigns the runs in `drawn` to the two sides: swaps each pair with probability ½, and shuffles the unpaired runs.
@@ -202,7 +215,7 @@ mod tests {
             exposures: Vec::new(),
             domain: tidemark_stats::score::Domain::Positive,
         };
-        SeedGroups::new([&seeds[0], &seeds[1]]).widen(ends, &pool, |value| value)
+        SeedGroups::new(&pool, [&seeds[0], &seeds[1]]).widen(ends, |value| value)
     }
 
     /// By hand: only the sides themselves and their mirror image differ by 4, so 2 of 70 relabellings.

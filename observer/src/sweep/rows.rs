@@ -7,6 +7,7 @@ use crate::estimate::Estimate;
 use crate::oracle::{OracleResult, Verdict};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use tidemark_stats::lookup::FastSet;
 
 /// A row of `cells.csv`: one figure of one run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -130,7 +131,8 @@ pub fn estimates<'a>(
 pub fn other_figures(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Vec<Estimate>> {
     let computed: BTreeSet<_> = facts.metrics().iter().map(|figure| figure.name).collect();
     let of_cell = |cell: &RunsBySeed| {
-        let names: BTreeSet<_> = cell.values().flat_map(RunSummary::names).collect();
+        let names: FastSet<_> = cell.values().flat_map(RunSummary::names).collect();
+        let names = BTreeSet::from_iter(names);
         let figures = names
             .difference(&computed)
             .filter_map(|name| FigureDefinition::named(name));

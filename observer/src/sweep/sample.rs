@@ -19,18 +19,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
 use tidemark_stats::interval::wilson;
+use tidemark_stats::lookup::FastMap;
 use tidemark_stats::spread::{MS, NEVER};
 use tidemark_verdict::MissingObservations;
 
-/// What a sweep keeps of one run, or of a prediction: its figures and its distributions.
+/// What a sweep keeps of one run, or of a prediction: its figures and its distributions. Clones share the large parts.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunSummary {
     /// The figures by name. Those of a phase are named "figure during phase".
-    values: BTreeMap<String, FigureValue>,
+    values: Arc<FastMap<String, FigureValue>>,
+    /// The phases that the names in `values` mention.
+    measured_phases: BTreeSet<String>,
     /// The names of counts that are 0 because nothing happened, so that the run has no row for them. They are not in `values`, because the
     /// names in `values` are taken as evidence of which phases occurred.
     zeros: BTreeSet<String>,
-    histograms: BTreeMap<String, CumulativeBuckets>,
+    histograms: Arc<BTreeMap<String, CumulativeBuckets>>,
     /// The name of each phase, and whether it has a fault.
     phases: Vec<(String, bool)>,
     /// The names of the time windows that the run's plan defines.
@@ -100,15 +103,20 @@ impl RunSummary {
 
     /// Like [`RunSummary::of_run`], from the rows of a run's `summary.csv`.
     pub fn of_rows(rows: Vec<SummaryRow>, hlog: &str, scale: f64) -> Result<Self, HlogError> {
-        let known = rows.into_iter().filter_map(|row| {
+        let mut values = FastMap::default();
+        values.reserve(rows.len());
+        let mut measured_phases = BTreeSet::new();
+        for row in rows {
             let figure = FigureDefinition::named(&row.metric);
             let factor = figure.map_or(1.0, |figure| factor(figure.unit, scale));
-            let name = match row.phase.as_str() {
-                WHOLE => row.metric.clone(),
-                phase if figure.is_some_and(|figure| figure.has_phases()) => {
-                    format!("{}{DURING}{phase}", row.metric)
-                }
-                _ => return None,
+            let name = if row.phase == WHOLE {
+                row.metric
+            } else if figure.is_some_and(|figure| figure.has_phases()) {
+                let name = [row.metric.as_str(), DURING, row.phase.as_str()].concat();
+                measured_phases.insert(row.phase);
+                name
+            } else {
+                continue;
             };
             let known = FigureValue {
                 value: row.value.map(|value| value * factor),
@@ -118,10 +126,11 @@ impl RunSummary {
                     .map(|(low, high)| (low * factor, high * factor)),
                 count: row.count,
             };
-            Some((name, known))
-        });
+            values.insert(name, known);
+        }
         Ok(Self {
-            values: known.collect(),
+            values: Arc::new(values),
+            measured_phases,
             histograms: steps(hlog, scale)?,
             ..Self::default()
         })
@@ -175,7 +184,7 @@ impl RunSummary {
         &self.replication
     }
 
-    /// The names of all figures that have a value.
+    /// The names of all figures that have a value, in no particular order.
     pub fn measured_names(&self) -> impl Iterator<Item = &str> {
         let measured = self
             .values
@@ -230,7 +239,7 @@ impl RunSummary {
             let tag = figure
                 .site()
                 .map_or_else(|| tag.to_owned(), |_| hlog::clients_tag(tag, 0));
-            run.histograms.insert(tag, times);
+            run.histograms = Arc::new([(tag, times)].into());
         }
         if let Some((value, count)) = measured {
             let value = FigureValue {
@@ -238,7 +247,7 @@ impl RunSummary {
                 interval: None,
                 count,
             };
-            run.values.insert(figure.name.to_owned(), value);
+            Arc::make_mut(&mut run.values).insert(figure.name.to_owned(), value);
         }
         Some(run)
     }
@@ -375,9 +384,7 @@ impl RunSummary {
 
     /// True if the run had a phase of this name.
     pub(super) fn has_phase(&self, phase: &str) -> bool {
-        let mut names = self.values.keys().filter(|name| name.contains(phase));
-        !self.phases_named(phase).is_empty()
-            || names.any(|name| FigureName::parse(name).phase == Some(phase))
+        self.measured_phases.contains(phase) || !self.phases_named(phase).is_empty()
     }
 
     /// True if the run had all the faults after which `phase` is named. It may still lack that phase, if another fault covered them.
@@ -441,20 +448,20 @@ impl RunSummary {
                 (name.to_string(), value.copied().unwrap_or_default())
             });
             let goodputs = Vec::from_iter(goodputs);
-            run.values.extend(goodputs);
+            Arc::make_mut(&mut run.values).extend(goodputs);
         }
     }
 }
 
 /// Reads the distributions of a histogram log, and converts their times back to the plan's by dividing by `scale`.
-fn steps(hlog: &str, scale: f64) -> Result<BTreeMap<String, CumulativeBuckets>, HlogError> {
+fn steps(hlog: &str, scale: f64) -> Result<Arc<BTreeMap<String, CumulativeBuckets>>, HlogError> {
     let histograms = hlog::read(hlog)?.into_iter();
 
     // Only times are stretched.
     let steps = histograms.map(|(name, times)| {
         let stem = name.split('.').next().unwrap_or_default();
         let is_time = FigureDefinition::named(&format!("{stem}_mean")).is_none();
-        let steps = CumulativeBuckets::of(&times);
+        let steps = CumulativeBuckets::summed(times.into_iter());
         (
             name,
             if is_time {
@@ -464,7 +471,7 @@ fn steps(hlog: &str, scale: f64) -> Result<BTreeMap<String, CumulativeBuckets>, 
             },
         )
     });
-    Ok(steps.collect())
+    Ok(Arc::new(steps.collect()))
 }
 
 /// The factor that undoes a run's time scaling in a figure of this `unit`. The run multiplied all times in its plan by `scale`.
@@ -481,7 +488,9 @@ impl RunSummary {
     #[cfg(test)]
     pub(crate) fn within(mut self, intervals: &[(&str, (f64, f64))]) -> Self {
         for (name, interval) in intervals {
-            let known = self.values.entry((*name).to_owned()).or_default();
+            let known = Arc::make_mut(&mut self.values)
+                .entry((*name).to_owned())
+                .or_default();
             known.interval = Some(*interval);
         }
         self
@@ -489,23 +498,25 @@ impl RunSummary {
 
     /// A made-up run for tests, with these values (each from 10,000 observations) and these distributions in milliseconds.
     pub fn made(values: &[(&str, f64)], times: &[(&str, &[u64])]) -> Self {
-        let histogram = |times: &[u64]| times.iter().map(|ms| (ms * 1_000_000, 1)).collect();
+        let phases = values
+            .iter()
+            .filter_map(|(name, _)| FigureName::parse(name).phase);
+        let values = values.iter().map(|(name, value)| {
+            let known = FigureValue {
+                value: Some(*value),
+                interval: None,
+                count: 10_000,
+            };
+            ((*name).to_owned(), known)
+        });
+        let histograms = times.iter().map(|(name, times)| {
+            let times = times.iter().map(|ms| ms * 1_000_000);
+            ((*name).to_owned(), CumulativeBuckets::of(times))
+        });
         Self {
-            values: values
-                .iter()
-                .map(|(name, value)| {
-                    let known = FigureValue {
-                        value: Some(*value),
-                        interval: None,
-                        count: 10_000,
-                    };
-                    ((*name).to_owned(), known)
-                })
-                .collect(),
-            histograms: times
-                .iter()
-                .map(|(name, times)| ((*name).to_owned(), CumulativeBuckets::of(&histogram(times))))
-                .collect(),
+            values: Arc::new(values.collect()),
+            measured_phases: phases.map(str::to_owned).collect(),
+            histograms: Arc::new(histograms.collect()),
             ..Self::default()
         }
     }
@@ -518,11 +529,8 @@ mod tests {
 
     #[test]
     fn stretched_times_are_shortened_again() {
-        let times = [2, 4, 400]
-            .map(|ms| (ms * 1_000_000, 1))
-            .into_iter()
-            .collect();
-        let times = CumulativeBuckets::of(&times).shortened(2.0);
+        let times = [2, 4, 400].into_iter().map(|ms| ms * 1_000_000);
+        let times = CumulativeBuckets::of(times).shortened(2.0);
         let found = [0.3, 0.6, 1.0].map(|quantile| times.at(quantile));
         for (found, expected) in found.into_iter().zip([1.0, 2.0, 200.0]) {
             assert!((found / expected - 1.0).abs() < 2e-3, "{found}");

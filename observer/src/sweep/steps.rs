@@ -9,10 +9,6 @@ use tidemark_stats::spread::{Distribution, MS, NEVER, bucket_end};
 pub(super) struct CumulativeBuckets(Vec<(u64, u64)>);
 
 impl CumulativeBuckets {
-    pub(super) fn of(distribution: &Distribution) -> Self {
-        Self::summed(distribution.buckets().into_iter())
-    }
-
     /// Divides all times by `scale`, except those that stand for "never".
     pub(super) fn shortened(mut self, scale: f64) -> Self {
         for (end, _) in self.0.iter_mut().filter(|(end, _)| *end < NEVER) {
@@ -23,14 +19,27 @@ impl CumulativeBuckets {
 
     /// Merges several distributions into one.
     pub(super) fn merged<'a>(distributions: impl Iterator<Item = &'a Self>) -> Self {
-        let mut counts: Vec<_> = distributions.flat_map(Self::counts).collect();
+        let distributions = Vec::from_iter(distributions);
+        if let [only] = distributions[..] {
+            return only.clone();
+        }
+        let mut counts = Vec::with_capacity(distributions.iter().map(|steps| steps.places()).sum());
+        for steps in distributions {
+            counts.extend(steps.counts());
+        }
         // The stable sort finds the runs that are sorted already, and only merges them.
-        counts.sort();
+        counts.sort_by_key(|(end, _)| *end);
         let buckets = counts.chunk_by(|(end, _), (next_end, _)| end == next_end);
         Self::summed(buckets.map(|bucket| {
             let (end, _) = bucket[0];
             (end, bucket.iter().map(|(_, count)| count).sum())
         }))
+    }
+
+    /// Counts each of these `times` once.
+    pub(super) fn of(times: impl Iterator<Item = u64>) -> Self {
+        let distribution = Distribution::from_iter(times.map(|time| (time, 1)));
+        Self::summed(distribution.buckets().into_iter())
     }
 
     /// The number of observations.
@@ -126,8 +135,7 @@ mod tests {
                 }
                 histogram
             };
-            let distribution = |run: &[(u32, u64)]| run.iter().map(|(shift, digits)| (digits << shift, 1)).collect();
-            let each: Vec<_> = runs.iter().map(|run| CumulativeBuckets::of(&distribution(run))).collect();
+            let each: Vec<_> = runs.iter().map(|run| CumulativeBuckets::of(run.iter().map(|(shift, digits)| digits << shift))).collect();
             let steps = CumulativeBuckets::merged(each.iter());
             let all = histogram(&runs.concat());
             prop_assert_eq!(steps.at(quantile), all.value_at_quantile(quantile) as f64 / MS);

@@ -6,22 +6,23 @@
 use super::{RunSummary, RunsByCell};
 use crate::definition::{FigureDefinition, FigureName};
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use tidemark_stats::lookup::FastSet;
 
 /// Returns the runs with a 0 added for each count that a run lacks only because nothing happened. Copies them only if there is such a
 /// count.
 #[must_use]
 pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
     let runs = || samples.iter().flat_map(|cell| cell.values());
-    let mut names = BTreeSet::new();
+    let mut names = FastSet::default();
     for run in runs() {
         names.extend(run.measured_names().map(|name| (name, run.replication())));
     }
 
     let mut filled = Cow::Borrowed(samples);
     for (name, replication) in names {
-        let is_optional =
-            |figure: &FigureDefinition<'_>| figure.is_counter() || figure.phase().is_some();
+        let is_optional = |figure: &FigureDefinition<'_>| {
+            figure.is_counter() || figure.is_sum() && figure.phase().is_some()
+        };
         let Some(figure) = FigureDefinition::named(name).filter(is_optional) else {
             continue;
         };
@@ -38,15 +39,14 @@ pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
     filled
 }
 
-/// True if `run` has no value for the figure only because nothing happened, so that the value is really 0. Another run does have the
-/// figure, and `replication` names that run's replication strategy.
+/// True if `run` has no value for the figure, which is a counter or a sum, only because nothing happened, so that the value is really 0.
+/// Another run does have the figure, and `replication` names that run's replication strategy.
 fn is_zero(run: &RunSummary, figure: &FigureDefinition<'_>, replication: &str) -> bool {
-    let is_counter = figure.is_counter();
-    if !is_counter && !figure.is_sum() || run.known(figure.name).0.is_some() {
+    if run.known(figure.name).0.is_some() {
         return false;
     }
     let lacks_the_phase = figure.phase().is_some_and(|phase| !run.has_phase(phase));
-    if is_counter {
+    if figure.is_counter() {
         // A different replication strategy may not have this counter at all. A run without `offered_load` has recorded no counters.
         let would_count = run.replication() == replication && run.known("offered_load").0.is_some();
         // There is no rate in a phase that did not occur.

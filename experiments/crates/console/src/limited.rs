@@ -7,15 +7,19 @@ use std::path::Path;
 /// Reads a whole file. Fails if it is longer than `max_bytes`.
 pub fn read_at_most(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     let file = File::open(path)?;
-    if file.metadata()?.len() > max_bytes {
+    let length = file.metadata()?.len();
+    if length > max_bytes {
         return Err(too_long(max_bytes));
     }
-    take_at_most(file, max_bytes)
+    fill(Vec::with_capacity(length as usize + 1), file, max_bytes)
 }
 
 /// Reads a stream to its end. Fails if it is longer than `max_bytes`.
 pub fn take_at_most(input: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
+    fill(Vec::new(), input, max_bytes)
+}
+
+fn fill(mut bytes: Vec<u8>, input: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
     // One byte more than the limit shows whether the stream is longer.
     let length = input.take(max_bytes + 1).read_to_end(&mut bytes)? as u64;
     if length > max_bytes {

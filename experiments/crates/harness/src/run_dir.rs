@@ -213,15 +213,7 @@ impl RunDir {
             .into_inner()
             .map_err(|error| anyhow::anyhow!("{name}: {error}"))?;
         // Only serializing turns a row into cells, so the cells are read back to be escaped.
-        let mut rows = csv::ReaderBuilder::new()
-            .has_headers(false)
-            .from_reader(&plain[..]);
-        let mut csv = csv::Writer::from_writer(Vec::new());
-        for row in rows.records() {
-            csv.write_record(row?.iter().map(|text| literal::cell(text).into_owned()))?;
-        }
-        csv.flush()?;
-        self.write(name, csv.get_ref())
+        self.write(name, with_escaped_cells(&plain)?)
     }
 
     /// Writes a value to a file in the folder, as indented JSON.
@@ -277,6 +269,27 @@ struct StoredFigures {
 struct StoredCourse {
     events: u64,
     ended: Option<Milestone>,
+}
+
+/// Rewrites a table so that no spreadsheet takes a cell for a formula.
+fn with_escaped_cells(table: &[u8]) -> anyhow::Result<Vec<u8>> {
+    let mut rows = csv::ReaderBuilder::new()
+        .has_headers(false)
+        .from_reader(table);
+    let mut escaped = csv::Writer::from_writer(Vec::with_capacity(table.len()));
+    let mut row = csv::StringRecord::new();
+    while rows.read_record(&mut row)? {
+        if row
+            .iter()
+            .any(|text| literal::cell(text).len() != text.len())
+        {
+            row = row.iter().map(literal::cell).collect();
+        }
+        escaped.write_byte_record(row.as_byte_record())?;
+    }
+    escaped
+        .into_inner()
+        .map_err(|error| anyhow::anyhow!("{error}"))
 }
 
 /// Calls `open` with the file name of each table of a history, and returns the results in that order.

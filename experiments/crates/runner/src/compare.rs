@@ -10,6 +10,7 @@ mod verdict;
 
 pub use limit::RegressionLimit;
 
+use crate::migrate::FORMAT;
 use crate::record::lean::FullFiguresAdvice;
 use crate::record::{RunFolder, SweepFolder, SweepManifest};
 use anyhow::{Context as _, bail, ensure};
@@ -83,7 +84,9 @@ impl JudgedComparison {
         report: &[MetricName],
         limits: &[RegressionLimit],
     ) -> anyhow::Result<Self> {
-        let results = folders.iter().map(|folder| StoredResult::read(folder));
+        let results = folders
+            .iter()
+            .map(|folder| StoredResult::read(folder, limits));
         let mut results = without_sweeps(results.collect::<anyhow::Result<Vec<_>>>()?);
         let cells = results.iter_mut().flat_map(|stored| &mut stored.cells);
         RunSummary::align_goodputs(cells.flat_map(|(_, runs)| runs.values_mut()).collect());
@@ -135,16 +138,18 @@ impl JudgedComparison {
 }
 
 impl StoredResult {
-    /// Reads the sweep or the single run at `path`.
-    fn read(path: &Path) -> anyhow::Result<Self> {
+    /// Reads the sweep or the single run at `path`, with what it takes to judge these `limits`.
+    fn read(path: &Path, limits: &[RegressionLimit]) -> anyhow::Result<Self> {
         let folder = path.to_owned();
         if let Some((sweep, record)) = SweepFolder::open(path) {
             let samples = sweep.stored(&record)?;
+            // Without limits, only the runs' incidents matter. Their verdicts have those, unless an earlier release wrote them.
+            let reads_figures = !limits.is_empty() || record.manifest.format < FORMAT;
             let cells = record.sweep.cells.iter().map(|cell| cell.label.clone());
             return Ok(Self {
                 advice: FullFiguresAdvice::new(&record.manifest, record.history),
                 about: asked_figures(&record),
-                verdicts: sweep.blank_verdicts(&record, true)?,
+                verdicts: sweep.blank_verdicts(&record, reads_figures)?,
                 cells: cells.zip(samples).collect(),
                 name: record.sweep.plan,
                 backend: record.sweep.backend,

@@ -37,7 +37,7 @@ pub use sweep::{SweepFolder, SweepManifest, sweep_plots};
 pub use verdict::begin_verdict;
 
 use crate::migrate::{self, FORMAT};
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::de::DeserializeOwned;
 use std::borrow::Borrow;
 use std::fs::File;
@@ -46,14 +46,15 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
 use tidemark_console::bundle;
+use tidemark_console::limited::{MAX_RESULT_BYTES, read_at_most};
 use tidemark_console::program::{program, quoted};
 use tidemark_harness::run_dir::{HistoryRetention, RunDir, RunManifest};
 use tidemark_history::FILES;
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::hlog;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_metrics::sweep::overlay::{OperationLatencies, PREDICT};
+use tidemark_metrics::{hlog, json};
 use tidemark_plan_language::{Plan, folder_name, is_built_in, to_toml};
 
 /// The folder of one run.
@@ -119,36 +120,9 @@ impl RunFolder {
     /// Opens the folder of an existing run, and reads its manifest.
     pub fn open(path: &Path) -> anyhow::Result<(Self, RunManifest)> {
         let folder = Self::at(path.to_owned());
-        if let Some((sweep, _)) = SweepFolder::open(path) {
-            let runs = sweep.path().join("runs");
-            bail!(
-                "{} is a sweep; name one of its runs, which are in {}",
-                path.display(),
-                runs.display()
-            );
-        }
-        let is_file = path.extension().is_some_and(|end| end == "toml") && !path.is_dir();
-        if is_file || !path.exists() && is_built_in(&path.to_string_lossy()) {
-            let name = if is_file {
-                path.file_stem().unwrap_or_default()
-            } else {
-                path.as_os_str()
-            };
-            bail!(
-                "{} is a plan, and not the folder of a run; run it, and then name its results: results/{} or results/latest",
-                path.display(),
-                name.display()
-            );
-        }
-        ensure!(
-            path.exists(),
-            "{} is not the folder of a run: it does not exist; `{} results list` shows the results so far",
-            path.display(),
-            program()
-        );
         let mut record = folder
             .read_manifest()
-            .with_context(|| format!("{} is not the folder of a run", path.display()))?;
+            .map_err(|error| why_no_run(path, error))?;
         let format = record.manifest.format;
         ensure!(
             format <= FORMAT,
@@ -168,6 +142,13 @@ impl RunFolder {
             .with_context(|| self.path().join(name).display().to_string())
     }
 
+    /// Reads a file as it is. Fails if it exceeds the size limit for results.
+    fn read_text(&self, name: &str) -> anyhow::Result<String> {
+        let path = self.path().join(name);
+        let read = || anyhow::Ok(String::from_utf8(read_at_most(&path, MAX_RESULT_BYTES)?)?);
+        read().with_context(|| path.display().to_string())
+    }
+
     /// The figures, as last computed.
     pub fn figures(&self) -> anyhow::Result<Figures> {
         let path = self.path().display().to_string();
@@ -178,12 +159,13 @@ impl RunFolder {
                 "{path} has no figures computed by this version; to compute them, run {program} observe {folder}"
             )
         };
-        // The upgrade takes longer than reading the file twice, and a sweep has thousands of these files.
-        let figures = if migrate::has_current_figures(self) {
-            self.0.read_json("metrics.json")
-        } else {
-            self.read_json("metrics.json")
-        };
+        let figures = self.read_text(FIGURES).and_then(|text| {
+            // The upgrade takes longer than reading the file, and a sweep has thousands of these files.
+            if migrate::may_have_earlier_figures(&text) {
+                return self.read_json(FIGURES);
+            }
+            json::figures(&text).with_context(|| self.path().join(FIGURES).display().to_string())
+        });
         figures.with_context(advice)
     }
 
@@ -222,6 +204,37 @@ impl RunFolder {
         self.write_manifest(&record)?;
         self.remove_files(Self::history_files())
     }
+}
+
+/// Says what `path` is, given the `error` from reading a run's manifest there.
+fn why_no_run(path: &Path, error: anyhow::Error) -> anyhow::Error {
+    let shown = path.display();
+    if SweepFolder::open(path).is_some() {
+        let runs = path.join("runs");
+        return anyhow!(
+            "{shown} is a sweep; name one of its runs, which are in {}",
+            runs.display()
+        );
+    }
+    let is_file = path.extension().is_some_and(|end| end == "toml") && !path.is_dir();
+    if is_file || !path.exists() && is_built_in(&path.to_string_lossy()) {
+        let name = if is_file {
+            path.file_stem().unwrap_or_default()
+        } else {
+            path.as_os_str()
+        };
+        return anyhow!(
+            "{shown} is a plan, and not the folder of a run; run it, and then name its results: results/{} or results/latest",
+            name.display()
+        );
+    }
+    if !path.exists() {
+        return anyhow!(
+            "{shown} is not the folder of a run: it does not exist; `{} results list` shows the results so far",
+            program()
+        );
+    }
+    error.context(format!("{shown} is not the folder of a run"))
 }
 
 fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String) -> Manifest {
@@ -272,4 +285,6 @@ fn utc_now() -> String {
     humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
 }
 
+/// The file with all figures of a run or a sweep.
+const FIGURES: &str = "metrics.json";
 const MAX_RUNS_PER_SECOND: u32 = 1_000;

@@ -24,7 +24,7 @@ mod values;
 
 pub(crate) use promises::count_chances;
 pub(crate) use unversioned::{may_lack_figures, summary_rows};
-pub(crate) use values::has_current_figures;
+pub(crate) use values::may_have_earlier_figures;
 
 use serde_json::{Value, json};
 use std::path::Path;

@@ -3,27 +3,19 @@
 //! The run's `summary.csv` has them all by name. Only examples, details and the reasons why figures are missing come from those fields.
 
 use super::unversioned::stored_rows;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use tidemark_harness::run_dir::RunDir;
 use tidemark_metrics::definition::{DURING, FigureDefinition, FigureName, STATISTICS, Unit};
 use tidemark_metrics::measured::{
     DERIVED_GOODPUT, IntervalKind, MaybeMeasured, NamedValue, SummaryRow, Value, WHOLE,
 };
 use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 
-/// True if the `metrics.json` of a run needs no upgrade.
-pub(crate) fn has_current_figures(folder: &RunDir) -> bool {
-    #[derive(Deserialize)]
-    struct Shape {
-        /// All earlier releases wrote this field.
-        lifecycle: Option<IgnoredAny>,
-    }
-
-    (folder.read_json("metrics.json")).is_ok_and(|shape: Shape| shape.lifecycle.is_none())
+/// False if the `text` of a run's `metrics.json` is seen to need no upgrade without being parsed.
+pub(crate) fn may_have_earlier_figures(text: &str) -> bool {
+    // All earlier releases wrote this field.
+    text.contains("\"lifecycle\"")
 }
 
 /// Gives `values` every figure of the run in `folder`.

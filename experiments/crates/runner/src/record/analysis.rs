@@ -1,9 +1,9 @@
 //! Computes everything that a run's report shows, and writes the tables.
 
-use super::RunFolder;
 use super::replay::{Replay, RunEvents};
 use super::simulated::OnlineResults;
 use super::verdict::with_pending_promises;
+use super::{FIGURES, RunFolder};
 use crate::layout::{collections, groups, layout_of_run, store_traits};
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
@@ -14,14 +14,14 @@ use tidemark_core::event::{Event, Operation};
 use tidemark_fuzz::EventHash;
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::FILES;
-use tidemark_metrics::hlog;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{KeyContents, RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
 use tidemark_metrics::sweep::doubt::Doubts;
+use tidemark_metrics::{hlog, json};
 use tidemark_plan_language::Fault;
 use tidemark_plan_language::workload::{ObjectKind, has_scans, trace_of};
-use tidemark_report::doubts::{self, DoubtColumns, WithDoubts};
+use tidemark_report::doubts::{self, DoubtColumns};
 use tidemark_report::explain::{StaleReadTrace, completed_traces};
 use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::timeline::Timeline;
@@ -92,7 +92,7 @@ impl RunFolder {
         let verdict = self.judge(record, &mut figures, histograms)?;
         self.write_verdict(&with_pending_promises(verdict.clone(), Some(&record.plan)))?;
         let doubts = doubts::of_figures(&figures, histograms);
-        self.write_json("metrics.json", &WithDoubts::new(&figures, &doubts))?;
+        self.write(FIGURES, json::of_figures(&figures, &doubts)?)?;
         let rows = rows(&figures).into_iter().map(|row| {
             let doubt = DoubtColumns::of(doubts::in_phase(&doubts, &row.metric, &row.phase));
             (row, doubt)

@@ -5,7 +5,6 @@ use super::{RunFolder, SweepFolder, SweepManifest, results};
 use anyhow::Context as _;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use tidemark_metrics::hlog;
 use tidemark_metrics::sweep::RunSummary;
 use tidemark_plan_language::figures::precision;
 use tidemark_plan_language::source::files::without_names;
@@ -110,8 +109,7 @@ impl SweepFolder {
         let is_adaptive = precision::stored(&record.manifest.plan_toml, sweep).is_some();
         let cells = sweep.cells.iter().map(|cell| {
             let mut runs = Vec::new();
-            let paths = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
-            for path in paths.filter(|path| path.join(hlog::FILE).exists()) {
+            for (_, path) in self.complete_runs(sweep, &cell.slug) {
                 runs.push(if has_claims {
                     let (folder, run) = RunFolder::open(&path)?;
                     folder.blank_verdict(&run)?

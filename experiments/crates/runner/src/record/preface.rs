@@ -2,7 +2,6 @@
 
 use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
-use tidemark_metrics::hlog;
 use tidemark_metrics::sweep::{RunsByCell, SweepFacts, SweepFigures};
 use tidemark_plan_language::backends::is_real;
 use tidemark_plan_language::departure;
@@ -57,8 +56,7 @@ impl SweepFolder {
     /// merged from shards, may come from different builds.
     pub(crate) fn has_real_run_of_dev_build(&self, sweep: &SweepFacts) -> anyhow::Result<bool> {
         for cell in &sweep.cells {
-            let runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
-            for path in runs.filter(|path| path.join(hlog::FILE).exists()) {
+            for (_, path) in self.complete_runs(sweep, &cell.slug) {
                 let (_, run) = RunFolder::open(&path)?;
                 // All runs of a cell have the same back-end.
                 if !is_real(&run.backend) {
@@ -74,13 +72,15 @@ impl SweepFolder {
 
     /// Describes the lost writes of one run of `cell`: the first complete run that lost any. Empty if no run did.
     fn first_losses(&self, sweep: &SweepFacts, cell: &str) -> anyhow::Result<Vec<String>> {
-        for seed in &sweep.seeds {
-            let folder = Self::run_path(cell, *seed);
-            let path = self.path().join(&folder);
-            if path.join(hlog::FILE).exists() && path.join(losses::TABLE).exists() {
+        for (seed, path) in self.complete_runs(sweep, cell) {
+            if path.join(losses::TABLE).exists() {
                 let episodes = RunFolder::at(path).figures()?.loss_episodes;
                 if !episodes.is_empty() {
-                    return Ok(losses::of_seed(&episodes, *seed, &folder));
+                    return Ok(losses::of_seed(
+                        &episodes,
+                        seed,
+                        &Self::run_path(cell, seed),
+                    ));
                 }
             }
         }

@@ -8,7 +8,7 @@ use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::sweep::RunSummary;
 use tidemark_metrics::sweep::overlay::PREDICT;
-use tidemark_metrics::{hlog, timeline};
+use tidemark_metrics::{hlog, json, timeline};
 use tidemark_plan_language::Plan;
 use tidemark_report::doubts;
 
@@ -29,10 +29,12 @@ impl RunFolder {
 
     /// Adds the run's stored timeline, if it has one, to `sample`.
     fn with_timeline(&self, sample: RunSummary) -> anyhow::Result<RunSummary> {
-        if !self.path().join(timeline::FILE).exists() {
+        let path = self.path().join(timeline::FILE);
+        if !path.exists() {
             return Ok(sample);
         }
-        let bins: timeline::Timeline = self.0.read_json(timeline::FILE)?;
+        let bins = json::timeline(&self.read_text(timeline::FILE)?)
+            .with_context(|| path.display().to_string())?;
         anyhow::ensure!(
             bins.format <= timeline::FORMAT,
             "{} has a {} of a newer version",

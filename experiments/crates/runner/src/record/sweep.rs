@@ -2,7 +2,7 @@
 
 use super::simulated::{NeededResults, OnlineResults};
 use super::stored::entries;
-use super::{RunFolder, fresh, lean, manifest, utc_now};
+use super::{FIGURES, RunFolder, fresh, lean, manifest, utc_now};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::hlog;
-use tidemark_metrics::sweep::doubt::Doubts;
+use tidemark_metrics::sweep::doubt::{Doubts, WithDoubts};
 use tidemark_metrics::sweep::overlay::{OverlaySeries, PREDICT, PredictionOverlay};
 use tidemark_metrics::sweep::rows::{CellRow, RunRow};
 use tidemark_metrics::sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures, overlay, rows};
@@ -24,7 +24,7 @@ use tidemark_plan_language::source::files::{FileRecord, with_names_of};
 use tidemark_plan_language::source::sources::ProtocolSources;
 use tidemark_plan_language::vary::setting::varies_settings;
 use tidemark_plan_language::{Cell, Plan, Sweep};
-use tidemark_report::doubts::{self, DoubtColumns, WithDoubts};
+use tidemark_report::doubts::{self, DoubtColumns};
 use tidemark_report::pages::{sweep_markdown, sweep_page};
 use tidemark_report::plot::{Plot, render_report};
 use tidemark_report::sweep::{PlanSummary, SweepOverview};
@@ -270,7 +270,7 @@ impl SweepFolder {
             folder.write_json(SOURCE, &source)?;
         }
         if run.history == HistoryRetention::Removed {
-            folder.remove_history(run)?;
+            folder.remove_files(RunFolder::history_files())?;
         }
         folder.sample_of(run, &figures)
     }
@@ -322,12 +322,9 @@ impl SweepFolder {
     ) -> anyhow::Result<RunsByCell> {
         let cells = record.sweep.cells.iter().map(|cell| {
             let mut samples = BTreeMap::new();
-            for seed in &record.sweep.seeds {
-                let path = self.run(&cell.slug, *seed);
-                if path.join(hlog::FILE).exists() {
-                    let (folder, run) = RunFolder::open(&path)?;
-                    samples.insert(*seed, read(&folder, &run)?);
-                }
+            for (seed, path) in self.complete_runs(&record.sweep, &cell.slug) {
+                let (folder, run) = RunFolder::open(&path)?;
+                samples.insert(seed, read(&folder, &run)?);
             }
             Ok(samples)
         });
@@ -368,7 +365,7 @@ impl SweepFolder {
         folder.write_csv("summary.csv", summary)?;
         folder.write_csv("differences.csv", rows::differences(&figures))?;
         folder.write_csv("oracles.csv", rows::oracles(&figures.oracles))?;
-        folder.write_json("metrics.json", &WithDoubts::new(&figures, &preface.doubts))?;
+        folder.write_json(FIGURES, &WithDoubts::new(&figures, &preface.doubts))?;
         if record.sweep.by_backend {
             folder.write_csv("overlay.csv", overlay::rows(&figures.overlays))?;
             folder.write_csv("quantiles.csv", overlay::quantiles(&figures.overlays))?;
@@ -392,9 +389,8 @@ impl SweepFolder {
     pub(super) fn plans(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Option<Plan>>> {
         let mut plans = Vec::new();
         for cell in &sweep.cells {
-            let mut runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
             let mut plan = None;
-            if let Some(path) = runs.find(|path| path.join(hlog::FILE).exists()) {
+            if let Some((_, path)) = self.complete_runs(sweep, &cell.slug).next() {
                 let (_, run) = RunFolder::open(&path)?;
                 plan = (run.backend != PREDICT).then_some(run.plan);
             }
@@ -443,6 +439,19 @@ impl SweepFolder {
             overlays.push((cases, overlay));
         }
         Ok(overlays.into_iter().map(|(_, overlay)| overlay).collect())
+    }
+
+    /// The seed and the folder of each complete run of `cell`.
+    pub(super) fn complete_runs(
+        &self,
+        sweep: &SweepFacts,
+        cell: &str,
+    ) -> impl Iterator<Item = (u64, PathBuf)> {
+        let runs = sweep
+            .seeds
+            .iter()
+            .map(move |seed| (*seed, self.run(cell, *seed)));
+        runs.filter(|(_, path)| path.join(hlog::FILE).exists())
     }
 
     pub(super) fn run(&self, cell: &str, seed: u64) -> PathBuf {

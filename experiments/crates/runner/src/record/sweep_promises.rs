@@ -3,7 +3,6 @@
 use super::{RunFolder, SweepFolder};
 use tidemark_core::registry::Promise;
 use tidemark_fuzz::CheckedPromise;
-use tidemark_metrics::hlog;
 use tidemark_metrics::sweep::SweepFacts;
 use tidemark_stats::words::{count, counted};
 use tidemark_verdict::{Chances, Claim, ClaimSource, ReasonKind, Status, Verdict};
@@ -18,8 +17,7 @@ impl SweepFolder {
         for cell in &sweep.cells {
             let mut promises: Vec<Vec<PromiseOfRun>> = Vec::new();
             let mut is_asked_for = false;
-            let paths = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
-            for path in paths.filter(|path| path.join(hlog::FILE).exists()) {
+            for (_, path) in self.complete_runs(sweep, &cell.slug) {
                 let (folder, run) = RunFolder::open(&path)?;
                 let of_run = folder.judged_promises(&run)?;
                 if of_run.is_empty() {

@@ -10,7 +10,7 @@ use tidemark_console::terminal::print;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_metrics::sweep::RunsByCell;
-use tidemark_report::doubts::WithDoubts;
+use tidemark_metrics::sweep::doubt::WithDoubts;
 use tidemark_report::overview::RunOverview;
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary::{self, MeasurementOverview, RunQuestion, Verbosity};
