@@ -269,6 +269,16 @@ impl SweepFigures {
     #[must_use]
     pub fn new(facts: SweepFacts, samples: &RunsByCell) -> Self {
         let samples = &*with_zeros(samples);
+        Self {
+            differences: differences(&facts, samples),
+            prices: price::prices(&facts, samples),
+            ..Self::of_cells(facts, samples)
+        }
+    }
+
+    /// Like [`Self::new`], but compares no cells: there are no differences and no prices. `samples` must come from [`with_zeros`].
+    #[must_use]
+    pub fn of_cells(facts: SweepFacts, samples: &RunsByCell) -> Self {
         let metrics = facts.metrics();
         let figures = samples.iter().map(|cell| {
             let estimates = metrics.iter().map(|metric| {
@@ -287,8 +297,8 @@ impl SweepFigures {
         let mut sweep = Self {
             runs: samples.iter().map(|cell| cell.len() as u64).collect(),
             figures: figures.collect(),
-            differences: differences(&facts, samples),
-            prices: price::prices(&facts, samples),
+            differences: Vec::new(),
+            prices: Vec::new(),
             oracles: Vec::new(),
             overlays: Vec::new(),
             facts,

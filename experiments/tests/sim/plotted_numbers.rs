@@ -124,6 +124,34 @@ fn only_bounded_intervals_have_bands() {
     }
 }
 
+/// If this fails, a sweep's stored figures give another plot than its runs do, or are used although a run is gone.
+#[test]
+fn stored_figures_give_the_same_plot_as_the_runs() {
+    let bench = Workbench::with_plan(&format!(
+        "{SHORT}\nvary = {{ seed = [1, 2, 3], 'client.rate' = [50, 100] }}"
+    ));
+    bench.says("run plan.toml --jobs 1", 0);
+    let sweep = bench.0.path().join("results/latest");
+    let plot = || {
+        let figures = "--y stale,latency_get_ok_p99_ms";
+        bench.says(
+            &format!("plot results/latest {figures} --out a.svg --data a.csv"),
+            0,
+        );
+        ["a.svg", "a.csv"].map(|name| std::fs::read_to_string(bench.0.path().join(name)).unwrap())
+    };
+    std::fs::rename(sweep.join("metrics.json"), sweep.join("aside")).unwrap();
+    let of_runs = plot();
+    assert!(of_runs[1].contains(",inf,"), "{}", of_runs[1]);
+    std::fs::rename(sweep.join("aside"), sweep.join("metrics.json")).unwrap();
+
+    // With damaged figures in a run, only the stored figures can give a plot.
+    bench.write("results/latest/runs/rate-50-3/metrics.json", "");
+    assert_eq!(plot(), of_runs);
+    std::fs::remove_dir_all(sweep.join("runs/rate-50-3")).unwrap();
+    assert_ne!(plot(), of_runs);
+}
+
 /// If this fails, a plot shades the calm between the occurrences of a repeating fault, or a run does not store when they were.
 #[test]
 fn each_occurrence_of_a_repeating_fault_is_shaded() {

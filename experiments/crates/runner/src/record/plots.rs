@@ -1,11 +1,16 @@
 //! The plots of a sweep or a run: all those of its report, or one that the user describes.
 
 use super::lean::FullFiguresAdvice;
-use super::{RunFolder, SweepFolder, SweepManifest, sweep_plots};
-use tidemark_harness::run_dir::RunManifest;
+use super::{FIGURES, RunFolder, SweepFolder, SweepManifest, sweep_plots};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use tidemark_console::bundle;
+use tidemark_harness::run_dir::{RunDir, RunManifest};
+use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::measured::Figures;
+use tidemark_metrics::sweep::choice::ChoiceTable;
 use tidemark_metrics::sweep::plot::{PlotError, PlotOptions, TIME};
-use tidemark_metrics::sweep::{Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
+use tidemark_metrics::sweep::{Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures, with_zeros};
 use tidemark_plan_language::figures::plot::{resolve, stored};
 use tidemark_report::plot::{Plot, default_options, render_chosen, render_planned};
 
@@ -20,16 +25,26 @@ impl SweepFolder {
     ) -> anyhow::Result<Result<Plot, PlotError>> {
         let mut facts = record.sweep.clone();
         let planned = stored(&record.manifest.plan_toml, &facts.axes);
-        let samples = self.stored(record)?;
-        let mut known = planned
-            .iter()
-            .cloned()
-            .chain(default_options(&facts, &samples));
+        let mut read = None;
         let base = match &asked.name {
-            Some(name) => match known.find(|plot| plot.name == asked.name) {
-                None => return self.fixed_layout_plot(record, name, &asked),
-                found => found,
-            },
+            Some(name) => {
+                let defaults = default_options(&facts, read.insert(self.stored(record)?));
+                match planned
+                    .into_iter()
+                    .chain(defaults)
+                    .find(|plot| plot.name == asked.name)
+                {
+                    None => {
+                        return self.fixed_layout_plot(
+                            record,
+                            &read.unwrap_or_default(),
+                            name,
+                            &asked,
+                        );
+                    }
+                    found => found,
+                }
+            }
             None if asked.x.is_some() || !asked.y.is_empty() || asked.distribution.is_some() => {
                 None
             }
@@ -40,15 +55,76 @@ impl SweepFolder {
             Ok(names) => names,
             Err(error) => return Ok(Err(error)),
         };
+        if options.y.is_empty() {
+            facts.ask_about(names.clone());
+        } else {
+            facts.report.clone_from(&names);
+        }
+        if !options.y.is_empty()
+            && options.distribution.is_none()
+            && options.x.as_deref() != Some(TIME)
+            && let Some(figures) = self.stored_figures(record, &facts)
+            && ChoiceTable::of(&figures).is_none()
+            && let Ok(plot) = render_chosen(&figures, &RunsByCell::new(), &options)
+        {
+            return Ok(Ok(plot));
+        }
+
+        // Only the runs have distributions, figures over time, further figures, and the evidence for doubts and errors.
+        let samples = read.map_or_else(|| self.stored(record), Ok)?;
         let runs = samples.iter().flat_map(|cell| cell.values());
         FullFiguresAdvice::new(&record.manifest, record.history).ensure_computed(&names, runs)?;
-        if options.y.is_empty() {
-            facts.ask_about(names);
-        } else {
-            facts.report = names;
-        }
-        let figures = SweepFigures::new(facts, &samples);
+        let figures = SweepFigures::of_cells(facts, &with_zeros(&samples));
         Ok(render_chosen(&figures, &samples, &options))
+    }
+
+    /// The figures of each cell, from the sweep's `metrics.json`, to be shown as `facts` asks. `None` if the runs might give other figures,
+    /// if they are lean, or if a figure that `facts` reports is in doubt.
+    fn stored_figures(&self, record: &SweepManifest, facts: &SweepFacts) -> Option<SweepFigures> {
+        #[derive(Deserialize)]
+        struct StoredCells {
+            runs: Vec<u64>,
+            figures: Vec<Vec<Estimate>>,
+            doubts: Vec<Map<String, Value>>,
+        }
+
+        let origin = &record.manifest;
+        if origin.version != env!("CARGO_PKG_VERSION")
+            || origin.commit != bundle::commit()
+            || self.is_unfinished()
+        {
+            return None;
+        }
+        let StoredCells {
+            runs,
+            mut figures,
+            doubts,
+        } = RunDir::at(self.path().to_owned()).read_json(FIGURES).ok()?;
+        let complete = facts
+            .cells
+            .iter()
+            .map(|cell| self.complete_runs(facts, &cell.slug).count() as u64);
+        let is_lean = (self.plans(facts).ok()?.iter().flatten()).any(|plan| !plan.figures.is_all());
+        let is_in_doubt = doubts
+            .iter()
+            .flat_map(Map::keys)
+            .any(|name| facts.report.contains(name));
+        if !complete.eq(runs.iter().copied()) || is_lean || is_in_doubt {
+            return None;
+        }
+        // JSON has no number for the open end of an interval.
+        for estimate in figures.iter_mut().flatten() {
+            estimate.high = estimate.high.or(estimate.low.and(Some(f64::INFINITY)));
+        }
+        Some(SweepFigures {
+            facts: facts.clone(),
+            runs,
+            figures,
+            differences: Vec::new(),
+            prices: Vec::new(),
+            oracles: Vec::new(),
+            overlays: Vec::new(),
+        })
     }
 
     /// Finds the report's plot called `name`, whose layout is fixed. The inner error says that the report has no such plot, or that `asked`
@@ -56,13 +132,13 @@ impl SweepFolder {
     fn fixed_layout_plot(
         &self,
         record: &SweepManifest,
+        samples: &RunsByCell,
         name: &str,
         asked: &PlotOptions,
     ) -> anyhow::Result<Result<Plot, PlotError>> {
-        let samples = self.stored(record)?;
-        let mut figures = SweepFigures::new(record.sweep.clone(), &samples);
+        let mut figures = SweepFigures::new(record.sweep.clone(), samples);
         figures.overlays = self.overlays(&record.sweep)?;
-        let mut plots = sweep_plots(&figures, &samples, &record.manifest.plan_toml);
+        let mut plots = sweep_plots(&figures, samples, &record.manifest.plan_toml);
         let mut plain = PlotOptions::default();
         plain.name.clone_from(&asked.name);
         let why = match plots.iter().position(|plot| plot.name == name) {
