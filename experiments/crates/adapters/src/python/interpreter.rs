@@ -1,5 +1,7 @@
 //! A Python process that runs the nodes of one thread in lockstep: it gets a value, and answers with a list of values.
 
+#[cfg(target_os = "linux")]
+use super::shared_core::SharedCore;
 use super::value::PythonValue;
 use super::{marshal, pickle};
 use serde_json::{Value, json};
@@ -10,7 +12,7 @@ use std::io::{self, BufReader, Read as _, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tidemark_console::consent;
 
 /// A running Python process.
@@ -24,6 +26,8 @@ pub(super) struct Interpreter {
 struct Process {
     child: Child,
     answers: BufReader<ChildStdout>,
+    #[cfg(target_os = "linux")]
+    core: SharedCore,
 }
 
 impl Process {
@@ -63,6 +67,22 @@ impl Interpreter {
         self.round_trip(&pickle::frame(value))
     }
 
+    /// Like [`Self::exchange`], for a node's input. The interpreter is busy from then on.
+    pub(super) fn send_input(
+        self: &Arc<Self>,
+        input: &PythonValue,
+    ) -> Result<Vec<PythonValue>, String> {
+        // Besides its thread, each of its nodes holds the interpreter. Only a simulation has several. A real node must stay free to take
+        // any idle core, or its latency would suffer.
+        #[cfg(target_os = "linux")]
+        if Arc::strong_count(self) > 2 {
+            let process = &mut *self.process();
+            process.core.count_input(&process.child);
+        }
+        self.set_busy(true);
+        self.exchange(input)
+    }
+
     /// Asks a question that is not a node's input, and returns the list that Python answers with. Such questions are rare and hold parts
     /// of plans, so they and their answers are JSON.
     pub(super) fn ask(&self, question: &Value) -> Result<Vec<Value>, String> {
@@ -76,6 +96,8 @@ impl Interpreter {
 
     /// Tells the interpreter to forget the node with this number.
     pub(super) fn stop(&self, node: u64) {
+        #[cfg(target_os = "linux")]
+        self.process().core.release();
         if !self.is_busy.load(Ordering::Relaxed) {
             let _ = self.ask(&json!(["stop", node]));
         }
@@ -89,12 +111,15 @@ impl Interpreter {
 
     /// Writes `bytes` to Python, and decodes its answer. After an error, the interpreter stays busy, so that it is not reused.
     fn round_trip(&self, bytes: &[u8]) -> Result<Vec<PythonValue>, String> {
-        let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut process = self.process();
         let answer = match process.write_and_read(bytes) {
             Ok(answer) => marshal::read_list(&answer),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
             Err(_) => {
                 self.set_busy(true);
+                // After the wait, the child's id may belong to another process.
+                #[cfg(target_os = "linux")]
+                process.core.release();
                 let status = process
                     .child
                     .wait()
@@ -110,6 +135,10 @@ impl Interpreter {
         })
     }
 
+    fn process(&self) -> MutexGuard<'_, Process> {
+        self.process.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn start() -> Result<Self, String> {
         consent::check().map_err(|error| error.to_string())?;
         let mut command = Command::new(PROGRAM);
@@ -121,7 +150,12 @@ impl Interpreter {
         })?;
         let answers = BufReader::new(child.stdout.take().expect("it is piped"));
         let interpreter = Self {
-            process: Mutex::new(Process { child, answers }),
+            process: Mutex::new(Process {
+                child,
+                answers,
+                #[cfg(target_os = "linux")]
+                core: SharedCore::default(),
+            }),
             is_busy: AtomicBool::new(false),
         };
         interpreter.round_trip(format!("{}\n", json!(MODULES)).as_bytes())?;
@@ -132,11 +166,7 @@ impl Interpreter {
 impl Drop for Interpreter {
     fn drop(&mut self) {
         // Waiting closes the child's standard input, which makes it exit.
-        let Process { child, .. } = self
-            .process
-            .get_mut()
-            .unwrap_or_else(PoisonError::into_inner);
-        let _ = child.wait();
+        let _ = self.process().child.wait();
     }
 }
 

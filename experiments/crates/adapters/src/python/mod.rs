@@ -5,6 +5,8 @@ mod key_guesser;
 mod marshal;
 mod node;
 mod pickle;
+#[cfg(target_os = "linux")]
+mod shared_core;
 mod value;
 
 use interpreter::{Interpreter, Sources, sources_of};

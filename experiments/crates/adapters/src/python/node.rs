@@ -176,14 +176,13 @@ impl PythonProtocol {
             PythonValue::Dict(stored),
             PythonValue::Tuple(arguments),
         ]);
-        self.interpreter.set_busy(true);
-        self.exchange(node, &input);
+        self.keep_commands(node, self.interpreter.send_input(&input));
         self.carry_out_commands(node);
     }
 
-    /// Sends an input or the result of a query to Python, and keeps the commands that come back.
-    fn exchange(&mut self, node: &Node<'_>, value: &PythonValue) {
-        match self.interpreter.exchange(value) {
+    /// Keeps the commands with which Python has answered an input or the result of a query.
+    fn keep_commands(&mut self, node: &Node<'_>, answer: Result<Vec<PythonValue>, String>) {
+        match answer {
             Ok(commands) => self.commands = commands.into_iter(),
             Err(reason) => fail(node, &reason),
         }
@@ -194,7 +193,9 @@ impl PythonProtocol {
         while let Some(command) = self.commands.next() {
             match self.carry_out(node, command) {
                 Some(NextStep::Continue) => {}
-                Some(NextStep::Answer(result)) => self.exchange(node, &result),
+                Some(NextStep::Answer(result)) => {
+                    self.keep_commands(node, self.interpreter.exchange(&result))
+                }
                 // The interpreter stays busy, because the remaining commands may end with a query.
                 Some(NextStep::AwaitOwnMessage) => return,
                 None => fail(node, "Python gave a command that cannot be read"),
