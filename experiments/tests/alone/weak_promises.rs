@@ -36,6 +36,21 @@ fn a_misspelt_promise_is_corrected() {
     }
 }
 
+/// If this fails, the default check of promises doubles the time of a protocol's run, or does not happen.
+#[test]
+fn a_protocol_is_checked_without_a_second_simulation() {
+    let _turn = crate::alone();
+    let folder = TempDir::new().unwrap();
+    let start = "    def start(self) -> None:\n";
+    let protocol = STARTER.replace(start, &format!("{start}        print('a node starts')\n"));
+    let plan = PLAN.replace("check_promises = true", "");
+    fs::write(folder.path().join("idea.py"), protocol).unwrap();
+    fs::write(folder.path().join("plan.toml"), plan).unwrap();
+    let (_, text) = tidemark(folder.path(), &["run", "plan.toml"]);
+    assert!(text.contains("promises were kept"), "{text}");
+    assert_eq!(text.matches("a node starts").count(), 3, "{text}");
+}
+
 /// Runs a protocol with these options, and returns what the program prints.
 fn run(protocol: &str, options: &str) -> String {
     let _turn = crate::alone();
@@ -49,6 +64,7 @@ fn run(protocol: &str, options: &str) -> String {
     text
 }
 
+const STARTER: &str = include_str!("../../starters/protocol.py");
 const FRACTURING: &str = include_str!("../nodes/fracturing_protocol.py");
 const LAMPORT: &str = include_str!("../nodes/lamport_protocol.py");
 const CRASHES: &str =

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use tidemark_core::event::{DetailLevel, Event, Milestone};
 use tidemark_core::registry::{Options, Promise, find};
-use tidemark_fuzz::{EventHash, RandomPlan, claims_of_simulation};
+use tidemark_fuzz::{RandomPlan, RunEvidence, claims_of_simulation};
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_history::{FILES, TableWriter};
 use tidemark_metrics::observe::{OnlineObserver, RunFacts, observe_files};
@@ -150,7 +150,7 @@ fn a_run_counts_as_deterministic_exactly_if_the_checks_repeat_its_events() {
             ..random.plan
         };
         let is_broken = |events: &[Event]| {
-            let mut hash = EventHash::new(&plan);
+            let mut hash = RunEvidence::new(&plan).unwrap();
             hash.add(events);
             let mut claims = claims_of_simulation(&plan, &Coverage::default(), Some(hash));
             claims.retain(|checked| checked.name == Promise::Deterministic);

@@ -16,6 +16,7 @@ pub(crate) mod client_checks;
 pub(crate) mod consistency_levels;
 pub(crate) mod convergence;
 pub(crate) mod determinism;
+pub(crate) mod evidence;
 pub(crate) mod exclusions;
 pub(crate) mod features;
 pub(crate) mod findings;

@@ -20,7 +20,7 @@ mod run;
 pub mod search;
 mod shrink;
 
-pub use check::determinism::EventHash;
+pub use check::evidence::RunEvidence;
 pub use check::promise_row::{Row, clearest};
 pub use check::promises_made::declared;
 pub use check::replay::{CheckedPromise, claims_of_history, claims_of_simulation, pending_claims};

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, MachineChange, OperationKind, Outcome, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
@@ -20,8 +20,8 @@ pub struct CopyLog {
     pub keys: BTreeMap<Bytes, KeyHistory>,
     /// When each node that was wiped first lost its disk.
     pub wiped_at: BTreeMap<NodeId, Duration>,
-    /// The keys that each call of a client has named, by the number of its attempt.
-    pub(super) keys_of_calls: BTreeMap<u64, Vec<Bytes>>,
+    /// The operations that each call of a client has carried, after the number of its attempt.
+    pub(super) operations_of_calls: BTreeSet<(u64, OperationId)>,
     /// The key of each operation that a client has sent.
     pub(super) keys_of_operations: BTreeMap<OperationId, Bytes>,
     /// The ids of operations with which corrupted calls have arrived.
@@ -46,7 +46,7 @@ pub struct KeyHistory {
     /// What each copy holds after the last change.
     pub copies: BTreeMap<CopyLocation, Versions>,
     /// The writes that were acknowledged to their clients.
-    pub acknowledged: Vec<Operation>,
+    pub acknowledged: Vec<AcknowledgedWrite>,
     /// The versions that the coordinator of each write first sent to a replica. They may never have arrived.
     pub sent: BTreeMap<OperationId, Versions>,
     /// The replies with which nodes have taken on the key from other nodes.
@@ -56,6 +56,20 @@ pub struct KeyHistory {
     pub first_corrupted_call: Option<Duration>,
     /// The events in which a hint expired, or found no room.
     pub discarded_hints: Vec<MaintenanceEvent>,
+}
+
+/// A write that was acknowledged to its client.
+pub struct AcknowledgedWrite {
+    /// The operation's ID.
+    pub id: OperationId,
+    /// Why the client issued the write.
+    pub purpose: Purpose,
+    /// True for an update or a delete, which may succeed without storing anything.
+    pub may_change_nothing: bool,
+    /// When the write began.
+    pub invoked: Duration,
+    /// When the acknowledgement arrived.
+    pub returned: Duration,
 }
 
 /// Where a copy of a key is.
@@ -103,9 +117,16 @@ impl CopyLog {
             Event::Returned(write)
                 if write.kind != OperationKind::Get && write.outcome == Outcome::Ok =>
             {
+                let is_update = write.context_from == Some(write.id);
                 self.history(&write.key)
                     .acknowledged
-                    .push((**write).clone());
+                    .push(AcknowledgedWrite {
+                        id: write.id,
+                        purpose: write.purpose,
+                        may_change_nothing: is_update || write.kind == OperationKind::Delete,
+                        invoked: write.invoked,
+                        returned: write.returned,
+                    });
             }
             Event::Machine {
                 at,

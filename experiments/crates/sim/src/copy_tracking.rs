@@ -3,7 +3,7 @@
 use super::Simulation;
 use super::copies::{BatchId, Confirmation, CopyChange, CopyLocation, CopyLog};
 use super::world::World;
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_replica::local_store::KeyCopy;
@@ -115,10 +115,7 @@ impl World {
             return;
         };
         for Request { key, operation, .. } in request.parts() {
-            log.keys_of_calls
-                .entry(attempt)
-                .or_default()
-                .push(key.clone());
+            log.operations_of_calls.insert((attempt, *operation));
             log.keys_of_operations.insert(*operation, key.clone());
             if log.corrupted_names.contains(operation) {
                 log.mark_corrupted(key, self.now);
@@ -145,7 +142,12 @@ impl World {
     /// Logs that a bit has flipped in the request or the reply of a call.
     pub(super) fn log_corrupted_call(&mut self, attempt: u64) {
         if let Some(log) = &mut self.copy_log {
-            for key in log.keys_of_calls.get(&attempt).cloned().unwrap_or_default() {
+            let first = OperationId::from_bits(0);
+            let parts = log
+                .operations_of_calls
+                .range((attempt, first)..(attempt + 1, first));
+            let keys = parts.map(|(_, operation)| log.keys_of_operations[operation].clone());
+            for key in Vec::from_iter(keys) {
                 log.mark_corrupted(&key, self.now);
             }
         }

@@ -198,6 +198,11 @@ impl Simulation {
         self.world.now
     }
 
+    /// Lowers the plan's limit of simulator events, which also ends each step after the run.
+    pub fn limit_events(&mut self, limit: u64) {
+        self.world.options.happenings = self.world.options.happenings.min(limit);
+    }
+
     /// After the end of the run, lets time pass.
     pub fn wait(&mut self, time: Duration) {
         self.world.wait(time);

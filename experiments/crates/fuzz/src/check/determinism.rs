@@ -2,7 +2,7 @@
 
 use super::check_result::CheckResult;
 use crate::PlanMutation;
-use crate::run::trial_run::{TrialRun, is_followed, is_thorough};
+use crate::run::trial_run::{TrialRun, is_checked, is_thorough};
 use foldhash::quality::FixedState;
 use std::hash::BuildHasher as _;
 use tidemark_core::event::{DeliveryOutcome, Event};
@@ -74,13 +74,12 @@ fn first_difference(first_run: &[Event], second_run: &[Event]) -> Option<String>
 }
 
 /// True if a simulation for the checks records this event even if it leaves out most messages.
-fn is_in_every_trial(event: &Event) -> bool {
+pub(super) fn is_in_every_trial(event: &Event) -> bool {
     match event {
         Event::Fate(message) => matches!(
             message.verdict,
             DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
         ),
-        Event::Sent { method, .. } | Event::Received { method, .. } => is_followed(*method),
-        _ => true,
+        _ => is_checked(event),
     }
 }

@@ -60,12 +60,25 @@ pub(crate) fn run_and_check(
     mutation: PlanMutation,
     repeat: DeterminismCheck,
 ) -> Findings {
-    let (guarantee, example) =
-        match catch_panic(|| check_with_longer_quiet_phases(plan, mutation, repeat)) {
-            Ok(Ok(findings)) => return findings,
-            Ok(Err(reason)) => (Promise::RunEnds, reason),
-            Err(panic) => (Promise::NoPanic, panic),
-        };
+    check_run(plan, None, mutation, repeat)
+}
+
+/// Like [`run_and_check`], but if the plan has been simulated already, that run can be given as `recorded`.
+pub(crate) fn check_run(
+    plan: &Plan,
+    recorded: Option<TrialRun<'_>>,
+    mutation: PlanMutation,
+    repeat: DeterminismCheck,
+) -> Findings {
+    let check = || {
+        let trial = recorded.map_or_else(|| TrialRun::run(plan, mutation), Ok)?;
+        check_with_longer_quiet_phases(trial, mutation, repeat)
+    };
+    let (guarantee, example) = match catch_panic(check) {
+        Ok(Ok(findings)) => return findings,
+        Ok(Err(reason)) => (Promise::RunEnds, reason),
+        Err(panic) => (Promise::NoPanic, panic),
+    };
     let mut promises = cut_short_results(plan, &[Promise::NoPanic]);
     promises.insert(guarantee, CheckResult::broken(example));
     Findings {
@@ -106,17 +119,18 @@ pub(crate) fn cut_short_results(plan: &Plan, extra_promises: &[Promise]) -> Chec
     applicable.map(not_judged).collect()
 }
 
-/// Simulates a plan and checks its promises. If a promise that only has to hold eventually is broken, the plan runs again with more time to
-/// settle at the end. The promise counts as broken only if that does not help. The error says why the first run did not end.
+/// Checks the promises of a simulated run. If a promise that only has to hold eventually is broken, the plan runs again with more time to
+/// settle at the end. The promise counts as broken only if that does not help. The error says why a repetition did not end.
 fn check_with_longer_quiet_phases(
-    plan: &Plan,
+    trial: TrialRun<'_>,
     mutation: PlanMutation,
     repeat: DeterminismCheck,
 ) -> Result<Findings, String> {
+    let plan = trial.plan;
     let CheckedRun {
         mut findings,
         mut quiescence,
-    } = run_once(plan, mutation, repeat)?;
+    } = check_once(trial, mutation, repeat)?;
     let mut longer = plan.clone();
     for attempt in 0..MAX_LONGER_RUNS {
         if !findings
@@ -131,7 +145,9 @@ fn check_with_longer_quiet_phases(
         };
         longer.settle = Span(settle);
         // If the longer run does not end, the results so far stand.
-        let Ok(mut later) = run_once(&longer, mutation, DeterminismCheck::Never) else {
+        let later = TrialRun::run(&longer, mutation)
+            .and_then(|trial| check_once(trial, mutation, DeterminismCheck::Never));
+        let Ok(mut later) = later else {
             break;
         };
         quiescence = later.quiescence;
@@ -215,17 +231,20 @@ struct CheckedRun {
     quiescence: Quiescence,
 }
 
-/// Simulates a plan exactly as it is, and checks its promises. `repeat` says whether to simulate it again as a check of determinism.
-/// The error says why the run did not end.
-fn run_once(
-    plan: &Plan,
+/// Checks the promises of a simulated run exactly as it is. `repeat` says whether to simulate it again as a check of determinism. The error
+/// says why that repetition did not end.
+fn check_once(
+    trial: TrialRun<'_>,
     mutation: PlanMutation,
     repeat: DeterminismCheck,
 ) -> Result<CheckedRun, String> {
+    let plan = trial.plan;
     // The events have scaled times, so the checks need the scaled plan.
     let scaled = (plan.time_scale != 1.0).then(|| plan.clone().scaled());
-    let mut trial = TrialRun::run(plan, mutation)?;
-    trial.plan = scaled.as_ref().unwrap_or(plan);
+    let trial = TrialRun {
+        plan: scaled.as_ref().unwrap_or(plan),
+        ..trial
+    };
 
     let mut promises = check_promises(&trial);
     promises.insert(Promise::NoPanic, CheckResult::held());

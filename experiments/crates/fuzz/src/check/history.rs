@@ -5,7 +5,7 @@
 use super::message_faults::reaches_coordinator_across_restart;
 use bytes::Bytes;
 use foldhash::fast::FixedState;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tidemark_core::event::{Event, Invocation, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
@@ -21,7 +21,8 @@ pub(crate) struct Ancestry {
     writes: Vec<WriteRecord>,
     /// The indexes of the deletes in `writes`, in ascending order.
     deletes: Vec<usize>,
-    /// For each successful operation, the writes that the context in its answer covers.
+    /// The writes that the context in the answer to a successful operation covers. It has only the operations whose context a write has
+    /// used, and those of several keys.
     answers: BTreeMap<OperationId, CausalPast>,
 }
 
@@ -66,10 +67,19 @@ impl Ancestry {
     pub(crate) fn of(events: &[Event]) -> Self {
         // The past of a write can include writes that begin after it, so all writes are listed first.
         let mut ancestry = Self::list_writes(events);
+        let contexts = events.iter().filter_map(|event| match event {
+            Event::Invoked(write) => write.context_from,
+            _ => None,
+        });
+        let used_contexts: HashSet<_, FixedState> = contexts.collect();
         for event in events {
             match event {
                 Event::Invoked(write) => ancestry.compute_past(write),
-                Event::Returned(operation) if operation.outcome == Outcome::Ok => {
+                Event::Returned(operation)
+                    if operation.outcome == Outcome::Ok
+                        && (operation.part_of.is_some()
+                            || used_contexts.contains(&operation.id)) =>
+                {
                     ancestry.compute_answer(operation)
                 }
                 _ => {}
@@ -145,8 +155,8 @@ impl Ancestry {
         writes.is_some_and(|(newer, older)| newer.past.surely.contains(older.number))
     }
 
-    /// True if a successful read may have returned `write`, or may have found a version that supersedes it. Also true if the read or the
-    /// write is unknown.
+    /// True if a successful part of a read of several keys may have returned `write`, or may have found a version that supersedes it. Also
+    /// true if the read or the write is unknown.
     pub(crate) fn may_cover(&self, read: OperationId, write: OperationId) -> bool {
         let known = self.answers.get(&read).zip(self.record(write));
         known.is_none_or(|(answer, write)| answer.perhaps.contains(write.number))

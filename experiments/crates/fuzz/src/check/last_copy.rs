@@ -13,10 +13,11 @@ use super::check_result::{CheckResult, ViolatedKey, outside_conditions};
 use super::message_faults::repeated_writes;
 use super::storage_loss::disk_losses;
 use crate::run::trial_run::TrialRun;
+use bytes::Bytes;
 use gap::{CopyGap, FormerCopy, GapFinder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, Purpose};
+use tidemark_core::event::{Event, Purpose};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
@@ -26,7 +27,7 @@ use tidemark_replica::config::simulated_storage;
 use tidemark_replica::properties::{Properties, Tombstones};
 use tidemark_replica::replica::Replica;
 use tidemark_replica::versioning::{Tombstone, operations};
-use tidemark_sim::copies::{CopyChange, CopyLog, KeyHistory};
+use tidemark_sim::copies::{AcknowledgedWrite, CopyChange, CopyLog, KeyHistory};
 use tidemark_stats::words::counted;
 use tidemark_verdict::NotJudgedReason;
 
@@ -63,6 +64,7 @@ pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
                 replica,
                 log,
                 history,
+                key,
                 write,
             };
             result.chances += 1;
@@ -113,7 +115,8 @@ struct WriteTrail<'a> {
     replica: &'a Replica,
     log: &'a CopyLog,
     history: &'a KeyHistory,
-    write: &'a Operation,
+    key: &'a Bytes,
+    write: &'a AcknowledgedWrite,
 }
 
 impl WriteTrail<'_> {
@@ -219,10 +222,7 @@ impl WriteTrail<'_> {
         let mut discarded_hints = self.history.discarded_hints.iter();
         if plan.quorums().is_some_and(|quorums| quorums.w == 0) {
             by_option("replication.w = 0", "let writes wait for a replica")
-        } else if plan
-            .log()
-            .is_some_and(|log| log.is_asynchronous(&self.write.key))
-        {
+        } else if plan.log().is_some_and(|log| log.is_asynchronous(self.key)) {
             by_option(
                 "replication.collections",
                 "give every collection the mode \"consensus\"",
@@ -251,7 +251,7 @@ impl WriteTrail<'_> {
     /// True if the copy was a tombstone, and the plan lets nodes remove tombstones.
     fn is_collected_tombstone(&self, copy: &FormerCopy<'_>) -> bool {
         self.properties.tombstones != Tombstones::Kept
-            && Tombstone::of(&self.write.key, copy.versions).is_some()
+            && Tombstone::of(self.key, copy.versions).is_some()
     }
 
     /// True if the node of the `destroyed` copy had confirmed it to the node that made the `drop`. That node cannot know of a fault that
@@ -297,7 +297,7 @@ impl WriteTrail<'_> {
 
     /// True if the node had a copy of the key at some time, or was meant to have one.
     fn has_hosted_key(&self, node: NodeId) -> bool {
-        let is_placement = |event: &Event| matches!(event, Event::Placed { key, nodes } if *key == self.write.key && nodes.contains(&node));
+        let is_placement = |event: &Event| matches!(event, Event::Placed { key, nodes } if key == self.key && nodes.contains(&node));
         self.history
             .copies
             .keys()

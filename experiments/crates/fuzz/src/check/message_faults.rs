@@ -143,7 +143,7 @@ pub(crate) fn first_rule_on_calls(plan: &Plan, effect: &RuleEffect) -> Option<Du
 }
 
 /// The plan's network rules with this effect: first the permanent ones, then those among the faults.
-fn rules_with(plan: &Plan, effect: &RuleEffect) -> Vec<RuleSpec> {
+pub(super) fn rules_with(plan: &Plan, effect: &RuleEffect) -> Vec<RuleSpec> {
     let spec = plan.spec();
     let rules = spec.network.into_iter().chain(spec.fault);
     rules.filter(|rule| rule.effect() == *effect).collect()

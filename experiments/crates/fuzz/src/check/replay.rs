@@ -3,8 +3,8 @@
 use super::check_context::check_promises;
 use super::check_result::{CheckResult, CheckResults, not_settled};
 use super::consistency_levels::uses_version_order;
-use super::determinism::EventHash;
-use super::findings::{DeterminismCheck, cut_short_results, run_and_check};
+use super::evidence::RunEvidence;
+use super::findings::{DeterminismCheck, check_run, cut_short_results};
 use crate::check::promise_row::in_report_order;
 use crate::check::row;
 use crate::run::trial_run::{TrialRun, is_checked};
@@ -52,22 +52,30 @@ pub fn claims_of_history<E>(
     Ok(reported(results, coverage))
 }
 
-/// Checks a simulated run that has reached its end against every promise that applies to it. The run is simulated again, because the checks
-/// also examine the cluster afterwards. `hash` is that of the run's events, if known; it saves the check of determinism a simulation.
+/// Checks a simulated run that has reached its end against every promise that applies to it. Unless `evidence` has a recording of the run, it
+/// is simulated again, because the checks also examine the cluster afterwards.
 pub fn claims_of_simulation(
     plan: &Plan,
     coverage: &Coverage,
-    hash: Option<EventHash>,
+    evidence: Option<RunEvidence>,
 ) -> Vec<CheckedPromise> {
     let plan = Plan {
         events: DetailLevel::All,
         ..plan.clone()
     };
+    let (hash, recorded) = match evidence {
+        Some(RunEvidence::Hash(hash)) => (Some(hash), None),
+        Some(RunEvidence::Recording(recording)) => (None, recording.into_trial(&plan)),
+        None => (None, None),
+    };
     let repeat = match plan.check_promises {
         Some(true) => DeterminismCheck::Always(hash),
         Some(false) | None => DeterminismCheck::Never,
     };
-    reported(run_and_check(&plan, &|_| {}, repeat).promises, coverage)
+    reported(
+        check_run(&plan, recorded, &|_| {}, repeat).promises,
+        coverage,
+    )
 }
 
 /// Lists the promises of a plan whose run has not ended, each with the status "not judged".

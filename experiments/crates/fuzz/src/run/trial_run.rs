@@ -66,11 +66,16 @@ impl<'a> TrialRun<'a> {
     pub(crate) fn run(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
         let mut trial = Self::of(plan, Vec::new());
         let mut simulation = trial.simulate(mutation, |_| {})?;
+        Ok(trial.examined(&mut simulation))
+    }
+
+    /// Adds the state of the cluster, whose `simulation` has reached its end.
+    pub(crate) fn examined(mut self, simulation: &mut Simulation) -> Self {
         let drill = |simulation: &mut Simulation| {
-            drill::run(&plan.clone().scaled(), simulation, trial.operations())
+            drill::run(&self.plan.clone().scaled(), simulation, self.operations())
         };
-        trial.final_state = Some(trial.examine(&mut simulation, drill));
-        Ok(trial)
+        self.final_state = Some(self.examine(simulation, drill));
+        self
     }
 
     /// Like [`Self::run`], but `steer` drives the first part of the run, and no drill follows.
@@ -128,7 +133,8 @@ impl<'a> TrialRun<'a> {
                 simulation.collect_remarks();
             }
             // An error or a panic only ends the trace. Reporting it is left to the checks.
-            let _ = catch_panic(|| trial.advance(&mut simulation, MAX_TRACED, is_awaited));
+            let _ =
+                catch_panic(|| trial.advance(&mut simulation, MAX_TRACED, |_| true, is_awaited));
             let (collected, remaining_events) = simulation.into_remarks();
             trial.events.extend(remaining_events);
             if let Some(remarks) = remarks {
@@ -156,26 +162,28 @@ impl<'a> TrialRun<'a> {
         let run = run_context(self.plan, mutation);
         let mut simulation =
             Simulation::new(&run, messages).map_err(|error| format!("{error:#}"))?;
-        if workload::data_type(&self.plan.workload).is_some() {
-            simulation.collect_states();
-        }
-        if !self.plan.replication.is_protocol() {
-            simulation.collect_copies();
-        }
+        collect_for_checks(self.plan, &mut simulation);
         steer(&mut simulation);
-        match self.advance(&mut simulation, usize::MAX, |_| false) {
+        let is_kept = if is_thorough(self.plan) {
+            |_: &Event| true
+        } else {
+            // The simulator has selected the network's records.
+            |event: &Event| matches!(event, Event::Fate(_)) || is_checked(event)
+        };
+        match self.advance(&mut simulation, usize::MAX, is_kept, |_| false) {
             Ok(Milestone::Ended) => Ok(simulation),
             Ok(milestone) => Err(format!("it ended as {milestone:?}")),
             Err(error) => Err(format!("{error:#}")),
         }
     }
 
-    /// Advances the simulation until it ends, and appends its events. Returns [`Milestone::Aborted`] once there are `max_events` events, or
-    /// one for which `is_awaited` is true.
+    /// Advances the simulation until it ends, and appends the events for which `is_kept` is true. Returns [`Milestone::Aborted`] once there
+    /// are `max_events` events, or one for which `is_awaited` is true.
     fn advance(
         &mut self,
         simulation: &mut Simulation,
         max_events: usize,
+        is_kept: fn(&Event) -> bool,
         is_awaited: fn(&Event) -> bool,
     ) -> anyhow::Result<Milestone> {
         let mut event_count = EventCount::default();
@@ -184,7 +192,7 @@ impl<'a> TrialRun<'a> {
         while self.events.len() < max_events && !has_awaited_event {
             let ended = simulation.advance(&mut event_count, &mut events)?;
             has_awaited_event = events.iter().any(is_awaited);
-            self.events.append(&mut events);
+            self.events.extend(events.drain(..).filter(is_kept));
             if let Some(ended) = ended {
                 return Ok(ended);
             }
@@ -264,11 +272,30 @@ pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panic_message(&*panic).to_owned())
 }
 
+/// Makes a simulation of `plan` collect what the checks need besides events.
+pub(crate) fn collect_for_checks(plan: &Plan, simulation: &mut Simulation) {
+    if workload::data_type(&plan.workload).is_some() {
+        simulation.collect_states();
+    }
+    if !plan.replication.is_protocol() {
+        simulation.collect_copies();
+    }
+}
+
 /// Prepares a plan for the simulator. It applies `mutation`, a change with which tests plant bugs. It then limits the number of events so
 /// that an endless run is noticed, and scales the plan's times.
 fn run_context(plan: &Plan, mutation: PlanMutation) -> RunContext {
     let mut changed = plan.clone();
     mutation(&mut changed);
+    changed.sim.happenings = changed.sim.happenings.min(ample_events(plan));
+    RunContext {
+        plan: changed.scaled(),
+        progress: Arc::new(Progress::default()),
+    }
+}
+
+/// The number of simulator events after which a run of `plan` counts as endless.
+pub(crate) fn ample_events(plan: &Plan) -> u64 {
     // The estimate cannot know how often the timers of a plugin are due, so plugins get a higher floor.
     let mut strategies = plan
         .repair
@@ -277,12 +304,7 @@ fn run_context(plan: &Plan, mutation: PlanMutation) -> RunContext {
         .chain([&plan.replication]);
     let has_plugin = strategies.any(|strategy| strategy.declaration().is_some());
     let floor = MAX_EVENTS * if has_plugin { 25 } else { 1 };
-    let ample_events = floor.max((10.0 * estimated(plan)) as u64);
-    changed.sim.happenings = changed.sim.happenings.min(ample_events);
-    RunContext {
-        plan: changed.scaled(),
-        progress: Arc::new(Progress::default()),
-    }
+    floor.max((10.0 * estimated(plan)) as u64)
 }
 
 /// True if some check looks at this event.
@@ -296,18 +318,29 @@ pub(crate) fn is_checked(event: &Event) -> bool {
             ) || message.from.role() == Role::Client
                 || message.intended > LONG_DELAY
         }
+        // The checks follow only the other end of these messages.
+        Event::Sent {
+            method: Method::Store | Method::FetchReply,
+            ..
+        }
+        | Event::Received {
+            method: Method::Fetch,
+            ..
+        } => false,
         Event::Sent { method, .. } | Event::Received { method, .. } => is_followed(*method),
         _ => true,
     }
 }
 
-/// True if the checks follow messages with this method. They ignore log replication, gossip, anti-entropy and the messages of plugins.
-pub(crate) fn is_followed(method: Method) -> bool {
+/// True if the checks follow messages with this method. They ignore clients' reads and writes, acknowledgements, log replication,
+/// gossip, anti-entropy and the messages of plugins.
+fn is_followed(method: Method) -> bool {
     let is_of_log = matches!(
         method,
         Method::Append | Method::AppendReply | Method::Leader
     );
     !is_of_log
+        && !matches!(method, Method::Get | Method::Put | Method::StoreReply)
         && !matches!(
             method,
             Method::Gossip | Method::AntiEntropy | Method::Custom(_)
@@ -316,7 +349,7 @@ pub(crate) fn is_followed(method: Method) -> bool {
 
 /// A message that is delayed by more than this is always recorded for the checks. The checks need no shorter delays: they expect the
 /// cluster to have settled only by the middle of the quiet minute after the load, and a short delay is over long before that.
-const LONG_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const LONG_DELAY: Duration = Duration::from_secs(1);
 
 /// One plan in this many is checked thoroughly: its run records every message, and is repeated to check determinism.
 const THOROUGH_EVERY: u64 = 16;

@@ -71,14 +71,19 @@ pub fn memory(plan: &Plan) -> u64 {
                 + siblings * value_bytes
         }
     };
-    let memory_per_operation = OPERATION_MEMORY * if plan.checks_promises() { 10.0 } else { 1.0 };
+    let check_memory = if plan.checks_promises() {
+        operations(plan) * CHECK_MEMORY
+    } else {
+        0.0
+    };
     let faults = FaultCounts::of(plan);
     (BASE_MEMORY
         + faults.occurrences * OCCURRENCE_MEMORY
         + faults.phases * PHASE_MEMORY
         + nodes * nodes * LINK_MEMORY
         + key_memory
-        + tracked_operations * memory_per_operation) as u64
+        + check_memory
+        + tracked_operations * OPERATION_MEMORY) as u64
 }
 
 /// Roughly the mean length of a written value.
@@ -325,6 +330,8 @@ const COPY_MEMORY: f64 = 320.0;
 const KEY_MEMORY: f64 = 2_500.0;
 /// Bytes of memory for each operation that the observer tracks.
 const OPERATION_MEMORY: f64 = 1_000.0;
+/// Bytes of memory that the check of promises adds for each operation.
+const CHECK_MEMORY: f64 = 1_800.0;
 /// Bytes of memory for each time that a fault strikes.
 const OCCURRENCE_MEMORY: f64 = 3_000.0;
 /// Bytes of memory for the figures of each phase.

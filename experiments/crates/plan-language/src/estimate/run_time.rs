@@ -162,7 +162,7 @@ fn seconds_per_event(plan: &Plan) -> f64 {
         DetailLevel::Arrivals => 1.6e-6,
         DetailLevel::All => 2.6e-6,
     };
-    let for_promises = if plan.checks_promises() { 6e-6 } else { 0.0 };
+    let for_promises = if plan.checks_promises() { 3e-6 } else { 0.0 };
     SECONDS_TO_SIMULATE_EVENT + for_figures + for_promises
 }
 

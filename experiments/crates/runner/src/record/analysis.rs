@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use std::fs::File;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation};
-use tidemark_fuzz::EventHash;
+use tidemark_fuzz::RunEvidence;
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::FILES;
 use tidemark_metrics::measured::Figures;
@@ -39,7 +39,7 @@ pub struct Analysis {
     pub(super) traces: Vec<StaleReadTrace>,
     pub(super) timeline: Timeline,
     pub(super) counterexample: Counterexample,
-    pub(super) event_hash: Option<EventHash>,
+    pub(super) evidence: Option<RunEvidence>,
 }
 
 impl RunFolder {
@@ -121,7 +121,7 @@ impl RunFolder {
                 .as_ref()
                 .map_or_else(|| self.events(record), Replay::events)
         };
-        let event_hash = computed.event_hash;
+        let evidence = computed.evidence.take();
         let timeline = computed.timeline.take();
         let examples = std::mem::take(&mut computed.examples);
         let (figures, verdict, doubts) = self.compute(record, computed)?;
@@ -149,7 +149,7 @@ impl RunFolder {
             prediction: None,
             traces,
             timeline,
-            event_hash,
+            evidence,
         })
     }
 

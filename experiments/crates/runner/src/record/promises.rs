@@ -17,8 +17,7 @@ use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_verdict::{ClaimSource, ReasonKind, Status, Verdict};
 
 impl RunFolder {
-    /// Checks the store's promises and adds the results to the run's verdict, if the plan has them checked. A simulated run is
-    /// simulated again for this check.
+    /// Checks the store's promises and adds the results to the run's verdict, if the plan has them checked.
     pub(super) fn verify(
         &self,
         record: &RunManifest,
@@ -94,13 +93,13 @@ impl RunFolder {
 
     /// Checks the promises, and writes the results. If any promise is broken, also writes a counterexample for the
     /// one that is easiest to explain.
-    fn check_promises(&self, record: &RunManifest, analysis: &Analysis) -> anyhow::Result<()> {
+    fn check_promises(&self, record: &RunManifest, analysis: &mut Analysis) -> anyhow::Result<()> {
         let (plan, coverage) = (&record.plan, &analysis.verdict.coverage);
         let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
         let mut claims = if record.backend == "sim" {
             plan.check_consent()?;
             if analysis.figures.run.ended == Some(Milestone::Ended) {
-                fuzz::claims_of_simulation(plan, coverage, analysis.event_hash)
+                fuzz::claims_of_simulation(plan, coverage, analysis.evidence.take())
             } else {
                 fuzz::pending_claims(plan)
             }

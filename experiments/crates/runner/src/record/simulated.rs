@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_core::event::{DetailLevel, Event, FaultSpan, Milestone};
-use tidemark_fuzz::EventHash;
+use tidemark_fuzz::RunEvidence;
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::RunContext;
 use tidemark_harness::run_dir::{HistoryRetention, INCIDENTS, RunManifest};
@@ -31,8 +31,8 @@ pub struct OnlineResults {
     pub examples: Vec<StaleReadTrace>,
     /// True if `history.edn` and `history.jsonl` have already been written in full.
     pub has_recordings: bool,
-    /// For the check of determinism; `None` unless the plan asks for that check, and the run recorded all events.
-    pub event_hash: Option<EventHash>,
+    /// What the run has collected for the checks of its promises.
+    pub evidence: Option<RunEvidence>,
 }
 
 /// Which results of a run the caller needs.
@@ -87,21 +87,12 @@ impl RunFolder {
             |event: &Event, observer: &RunObserver| report_parts.observe(event, observer);
 
         let mut fingerprint = Fingerprint::default();
-        let is_compared = run.plan.check_promises == Some(true) && detail == DetailLevel::All;
-        let mut event_hash = is_compared.then(|| EventHash::new(&run.plan));
+        let mut evidence = RunEvidence::new(&record.plan);
         let mut simulate = |pass: &mut dyn FnMut(&mut Vec<Event>)| {
-            simulate_in_batches(
-                self,
-                &recording(run, detail),
-                &record.manifest.replay,
-                &mut |events| {
-                    fingerprint.add(events, detail);
-                    if let Some(event_hash) = &mut event_hash {
-                        event_hash.add(events);
-                    }
-                    pass(events);
-                },
-            )
+            simulate_in_batches(self, run, record, detail, &mut evidence, &mut |events| {
+                fingerprint.add(events, detail);
+                pass(events);
+            })
         };
         let mut consume = |events: &mut Vec<Event>| observer.observe_all(events, &mut on_observed);
         let (ended, has_recordings) = if is_written {
@@ -146,7 +137,7 @@ impl RunFolder {
                 .map(ExampleCollector::end)
                 .unwrap_or_default(),
             has_recordings,
-            event_hash,
+            evidence,
         };
         Ok((ended, computed))
     }
@@ -232,15 +223,21 @@ fn ended_membership_changes(run: &RunContext) -> Vec<FaultSpan> {
     reports
 }
 
-/// Simulates a run, and passes its events to `consume` in batches, including those before an error. `replay` is the command that repeats
-/// the run, for the message if a node panics. The run's incidents are written to `folder`.
+/// Simulates a run, and passes its events of the level `detail` to `consume` in batches, including those before an error. `evidence`, if
+/// there is any to collect, gets the events of all levels. The run's incidents are written to `folder`.
 fn simulate_in_batches(
     folder: &RunFolder,
     run: &RunContext,
-    replay: &str,
+    record: &RunManifest,
+    detail: DetailLevel,
+    evidence: &mut Option<RunEvidence>,
     consume: &mut dyn FnMut(&mut Vec<Event>),
 ) -> anyhow::Result<Milestone> {
-    let mut simulation = Simulation::new(run, MessageFilter::All)?;
+    let reported = evidence.as_ref().map_or(detail, |_| DetailLevel::All);
+    let mut simulation = Simulation::new(&recording(run, reported), MessageFilter::All)?;
+    if let Some(evidence) = evidence {
+        evidence.begin(&record.plan, &mut simulation);
+    }
     let mut pace = EventCount::default();
     let mut events = Vec::new();
     loop {
@@ -248,18 +245,27 @@ fn simulate_in_batches(
             simulation.advance(&mut pace, &mut events)
         }));
         let ended = ended.unwrap_or_else(|panic| {
-            let seed = run.plan.seed;
+            let (seed, replay) = (run.plan.seed, &record.manifest.replay);
             let reason = panic_message(&*panic);
             Err(anyhow!(
                 "a node panicked with seed {seed}: {reason}\nreplay  {replay}"
             ))
             .class(ErrorClass::Process)
         });
+        if let Some(evidence) = evidence {
+            evidence.add(&events);
+        }
+        if detail < reported {
+            events.retain(|event| event.detail() <= detail);
+        }
         consume(&mut events);
         if let Some(ended) = ended? {
             let incidents = simulation.incidents();
             if !incidents.is_empty() {
                 folder.write_json(INCIDENTS, &incidents)?;
+            }
+            if let (Some(evidence), Milestone::Ended) = (evidence, ended) {
+                evidence.end(&record.plan, simulation, pace);
             }
             return Ok(ended);
         }

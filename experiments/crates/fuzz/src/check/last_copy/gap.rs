@@ -5,14 +5,13 @@
 use crate::check::promises_made::strategy_promises;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Operation, OperationKind};
 use tidemark_core::id::{OperationId, Role};
 use tidemark_core::registry::Promise;
 use tidemark_plan_language::Plan;
 use tidemark_replica::properties::Properties;
 use tidemark_replica::replica::Replica;
 use tidemark_replica::versioning::{Versions, operations};
-use tidemark_sim::copies::{CopyChange, CopyLocation, KeyHistory};
+use tidemark_sim::copies::{AcknowledgedWrite, CopyChange, CopyLocation, KeyHistory};
 
 /// Finds gaps in the history of one key.
 pub(super) struct GapFinder<'a> {
@@ -21,7 +20,7 @@ pub(super) struct GapFinder<'a> {
     history: &'a KeyHistory,
     /// False if the versioning has no clocks, so that only real time orders the writes.
     pub(super) has_clocks: bool,
-    acknowledged: BTreeMap<OperationId, &'a Operation>,
+    acknowledged: BTreeMap<OperationId, &'a AcknowledgedWrite>,
     /// True if every acknowledged put must be stored, as in a log or with siblings. Elsewhere, it may lose to what its coordinator holds.
     stores_every_put: bool,
     /// For each write, the first stored versions that include it, or else those that its coordinator sent.
@@ -109,10 +108,8 @@ impl<'a> GapFinder<'a> {
     }
 
     /// The first gap in the life of a write; `None` if there is none.
-    pub(super) fn first_gap(&self, write: &Operation) -> Option<CopyGap<'a>> {
-        let is_update = write.context_from == Some(write.id);
-        let may_change_nothing = is_update || write.kind == OperationKind::Delete;
-        if may_change_nothing && !self.first_versions.contains_key(&write.id) {
+    pub(super) fn first_gap(&self, write: &AcknowledgedWrite) -> Option<CopyGap<'a>> {
+        if write.may_change_nothing && !self.first_versions.contains_key(&write.id) {
             return None;
         }
         let changes = &self.history.changes;
@@ -150,7 +147,7 @@ impl<'a> GapFinder<'a> {
     }
 
     /// The first stored versions that have replaced the write, and do not consist of clients' writes that were never acknowledged.
-    pub(super) fn first_successor(&self, write: &Operation) -> Option<&'a Versions> {
+    pub(super) fn first_successor(&self, write: &AcknowledgedWrite) -> Option<&'a Versions> {
         let later = self
             .history
             .changes
@@ -193,7 +190,7 @@ impl<'a> GapFinder<'a> {
 
     /// True if the change with this index shows that the write was never lost, but only in a message or in a log entry. That is so if the
     /// change comes before the acknowledgement, or brings the write itself, or brings versions that were stored before.
-    fn was_under_way(&self, index: usize, write: &Operation) -> bool {
+    fn was_under_way(&self, index: usize, write: &AcknowledgedWrite) -> bool {
         let (earlier, later) = self.history.changes.split_at(index);
         let CopyChange { at, versions, .. } = &later[0];
         *at <= write.returned
