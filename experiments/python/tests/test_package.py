@@ -10,6 +10,7 @@ import tempfile
 import unittest
 import warnings
 from datetime import timedelta
+from itertools import accumulate
 from pathlib import Path
 from unittest import mock
 
@@ -83,9 +84,11 @@ class Package(unittest.TestCase):
         run = simulate(
             {"network": [{"links": "peers", "latency": {"samples": samples}}]}
         )
-        # A plan keeps its samples sorted.
+        stored = run.manifest["plan"]["network"][0]["latency"]["samples"]
+        packed = (run.path / stored.removeprefix("stored:")).read_text()
+        steps_ns = map(int, packed.removeprefix("steps-ns:").split("+"))
         self.assertCountEqual(
-            run.manifest["plan"]["network"][0]["latency"]["samples"], samples
+            [f"{ns // 1_000_000}ms" for ns in accumulate(steps_ns)], samples
         )
         self.assertTrue(
             Path(re.findall(r"@([^ ']+)", run.manifest["replay"])[0]).exists()

@@ -25,6 +25,17 @@ fn stored_figures_are_upgraded_whatever_format_their_manifest_names() {
     }
 }
 
+/// If this fails, a stored sweep or one of its runs no longer finds the file of its latencies.
+#[test]
+fn stored_latencies_are_found_beside_their_manifest() {
+    let place = TestFolder::with("format-6/latencies");
+    let sweep = place.only("stored/measured");
+    for result in [place.only(&format!("{sweep}/runs")), sweep] {
+        let plan = place.said(&format!("plan show {result}"));
+        assert!(plan.contains("steps-ns:424000+102000+500"), "{plan}");
+    }
+}
+
 /// If this fails, the history of an old run cannot be read, or gives other figures than it did.
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {

@@ -20,6 +20,7 @@ use tidemark_history::manifest::Manifest;
 use tidemark_history::{CLOCKS, Correction, FILES, count_rows};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_plan_language::Plan;
+use tidemark_plan_language::latency_files::stored::{read_manifest, set_aside};
 use tidemark_stats::literal;
 
 /// The content of `manifest.json`: everything needed to repeat the run.
@@ -218,14 +219,21 @@ impl RunDir {
 
     /// Writes a value to a file in the folder, as indented JSON.
     pub fn write_json(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
-        self.write(name, serde_json::to_string_pretty(value)? + "\n")
+        let mut text = serde_json::to_string_pretty(value)? + "\n";
+        if name == MANIFEST {
+            text = set_aside(&text, &self.path)?;
+        }
+        self.write(name, text)
     }
 
     /// Reads a JSON file of the folder. Fails if the file exceeds the size limit for results.
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
         let path = self.path.join(name);
-        let bytes =
-            read_at_most(&path, MAX_RESULT_BYTES).with_context(|| path.display().to_string())?;
+        let bytes = match name {
+            MANIFEST => read_manifest(&path),
+            _ => read_at_most(&path, MAX_RESULT_BYTES),
+        };
+        let bytes = bytes.with_context(|| path.display().to_string())?;
         serde_json::from_slice(&bytes).with_context(|| path.display().to_string())
     }
 
@@ -306,6 +314,7 @@ pub const INCIDENTS: &str = "incidents.json";
 /// The file that lists the servers that did not answer after a restart, each with the time of that restart in seconds.
 pub const HANGS: &str = "hangs.json";
 const FIGURES: &str = "metrics.json";
+const MANIFEST: &str = "manifest.json";
 const NOTES: &str = "notes.json";
 const RESTARTS: &str = "restarts.json";
 const RESTARTS_FORMAT: u32 = 1;

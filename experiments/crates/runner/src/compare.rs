@@ -22,6 +22,8 @@ use tidemark_core::registry::current_name;
 use tidemark_metrics::sweep::doubt::Doubts;
 use tidemark_metrics::sweep::{Axis, Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
 use tidemark_plan_language::MetricName;
+use tidemark_plan_language::latency_files::stored::shortened;
+use tidemark_plan_language::source::migrate::with_packed_samples;
 use tidemark_plan_language::vary::setting::is_setting;
 use tidemark_report::doubts::of_sweep;
 use tidemark_verdict::Verdict;
@@ -259,7 +261,9 @@ fn without_sweeps(results: Vec<StoredResult>) -> Vec<StoredResult> {
 
 /// Every key of a plan with its value, except for the question, the back-end, the seeds and the plots.
 fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
-    let mut table: Table = plan.parse().context("the plan in manifest.json")?;
+    let mut table: Table = shortened(&with_packed_samples(plan))
+        .parse()
+        .context("the plan in manifest.json")?;
     for aside in ["backend", "question", "seed", "plot", "departure"] {
         table.remove(aside);
     }

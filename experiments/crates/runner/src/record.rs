@@ -55,6 +55,7 @@ use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_metrics::sweep::overlay::{OperationLatencies, PREDICT};
 use tidemark_metrics::{hlog, json};
+use tidemark_plan_language::latency_files::stored::shortened;
 use tidemark_plan_language::{Plan, folder_name, is_built_in, to_toml};
 
 /// The folder of one run.
@@ -247,6 +248,14 @@ fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String)
         commit: bundle::commit().to_owned(),
         started_utc,
         folder: path.display().to_string(),
+    }
+}
+
+/// The manifest as a report shows it, which names the file of a plan's many latencies instead of repeating them.
+fn shown(manifest: &Manifest) -> Manifest {
+    Manifest {
+        plan_toml: shortened(&manifest.plan_toml),
+        ..manifest.clone()
     }
 }
 

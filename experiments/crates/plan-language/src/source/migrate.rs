@@ -3,7 +3,6 @@
 //! This is a step of `tidemark_runner::migrate`. It is here because a folder of results can stand wherever a plan can.
 
 use crate::faults::members::MemberChange;
-use crate::keys::VARY;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tidemark_network::Distribution;
@@ -15,7 +14,7 @@ use toml_edit::{DocumentMut, InlineTable, Item, KeyMut, TableLike, table, value}
 #[must_use]
 pub fn upgraded(stored: &str, format: u32) -> String {
     let text = with_empty_lists_on_top(stored);
-    if is_current(stored, format) && !stored.contains("samples = [") {
+    if is_current(stored, format) {
         return text;
     }
     let Ok(mut document) = text.parse::<DocumentMut>() else {
@@ -44,6 +43,16 @@ pub fn upgraded(stored: &str, format: u32) -> String {
     if has_normal_phi(&text, format) {
         NormalPhi.visit_document_mut(&mut document);
     }
+    document.to_string()
+}
+
+/// The text of a stored plan with its long lists of latencies packed, so that it equals today's plan with the same latencies. Only a
+/// comparison needs this, and it would be slow for every run of a sweep.
+#[must_use]
+pub fn with_packed_samples(stored: &str) -> String {
+    let Ok(mut document) = stored.parse::<DocumentMut>() else {
+        return stored.to_owned();
+    };
     PackedSamples.visit_document_mut(&mut document);
     document.to_string()
 }
@@ -88,7 +97,7 @@ impl VisitMut for NormalPhi {
     }
 }
 
-/// Packs long lists of latencies, so that the plan compares as equal to today's plan with the same latencies.
+/// Packs every long list of latencies.
 struct PackedSamples;
 
 impl VisitMut for PackedSamples {
@@ -100,8 +109,7 @@ impl VisitMut for PackedSamples {
             && let Some(packed) = json!(samples)["samples"].as_str()
         {
             *item = value(packed);
-        } else if key.get() != VARY {
-            // The cases of a sweep stay as they were written, because they name its cells.
+        } else {
             visit_table_like_kv_mut(self, key, item);
         }
     }
@@ -197,17 +205,19 @@ mod tests {
         }
     }
 
-    /// If this fails, `compare` says that an earlier result had other latencies than its repeat, or the cells of a sweep get other names.
+    /// If this fails, `compare` says that an earlier result had other latencies than its repeat.
     #[test]
     fn long_lists_of_latencies_are_packed() {
-        let samples = format!("{{ samples = {:?} }}", ["1us"; 101]);
         let stored = format!(
-            "[[network]]\nlatency = {samples}\n[vary]\n'network[0].latency' = [{samples}]\n"
+            "[[network]]\nlatency = {{ samples = {:?} }}\n",
+            ["1us"; 101]
         );
-        let plan: Table = upgraded(&stored, 5).parse().unwrap();
+        let plan: Table = with_packed_samples(&stored).parse().unwrap();
         let packed = format!("steps-ns:1000{}", "+0".repeat(100));
-        assert_eq!(plan["network"][0]["latency"]["samples"], packed.into());
-        assert_eq!(plan["vary"], stored.parse::<Table>().unwrap()["vary"]);
+        assert_eq!(
+            plan["network"][0]["latency"]["samples"].as_str(),
+            Some(&*packed)
+        );
     }
 
     /// If this fails, an earlier run of a preset on real processes cannot be opened, or is repeated with TCP.

@@ -38,7 +38,7 @@ impl RunFolder {
             doubts: &analysis.doubts,
             verdict: &analysis.verdict,
             notes: &self.all_notes(record)?,
-            manifest: &record.manifest,
+            manifest: &super::shown(&record.manifest),
         };
         let details = RunDetails {
             traces: &analysis.traces,

@@ -18,6 +18,7 @@ use tidemark_console::bundle;
 use tidemark_fuzz::Corpus;
 use tidemark_fuzz::search::folder::SearchDir;
 use tidemark_harness::run_dir::RunDir;
+use tidemark_plan_language::latency_files::stored::set_aside;
 use tidemark_plan_language::shard::{CompletedSet, Shard};
 use tidemark_plan_language::source::files::FileRecord;
 use tidemark_plan_language::source::sources::ProtocolSources;
@@ -97,7 +98,8 @@ impl ShardsFolder {
             let mut temporary = temporary
                 .tempfile_in(&path)
                 .with_context(|| path.display().to_string())?;
-            temporary.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
+            let text = serde_json::to_string_pretty(&record)? + "\n";
+            temporary.write_all(set_aside(&text, &path)?.as_bytes())?;
             temporary.as_file().sync_all()?;
             if let Err(failed) = temporary.persist_noclobber(path.join(MANIFEST))
                 && failed.error.kind() != ErrorKind::AlreadyExists

@@ -377,7 +377,7 @@ impl SweepFolder {
             figures: &figures,
             samples,
             preface: &preface,
-            manifest: &record.manifest,
+            manifest: &super::shown(&record.manifest),
         };
         folder.write("report.md", sweep_markdown(overview, &plots))?;
         folder.write("report.html", sweep_page(overview, &plots))?;
