@@ -2,7 +2,7 @@
 
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_core::event::{DeliveryOutcome, Direction, Event, MessageRecord};
+use tidemark_core::event::{DeliveryOutcome, Direction, Event};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::ExpiringMap;
@@ -14,7 +14,12 @@ pub struct MessageTracker {
     memory: Duration,
     /// The messages that were sent, and about which more events may come.
     in_flight: ExpiringMap<MessageId, Message>,
-    latest: Option<Message>,
+    /// The message of the latest event, if it is in `in_flight`.
+    latest: Option<MessageId>,
+    /// True if no further event can be about `latest`. It is dropped at the next event.
+    is_latest_over: bool,
+    /// The message of the latest event, if its sender did not report it.
+    unreported: Option<Message>,
 }
 
 /// What is known of a message. The response to a client's request counts as a further event of that request.
@@ -55,60 +60,40 @@ impl MessageTracker {
             memory,
             in_flight: ExpiringMap::default(),
             latest: None,
+            is_latest_over: false,
+            unreported: None,
         }
     }
 
     /// Processes the next event of the run, and returns [`Self::latest`].
     pub fn observe(&mut self, event: &Event) -> Option<&Message> {
-        self.latest = MessageId::of(event).map(|id| {
-            let followed = match *event {
-                Event::Sent { at, operation, .. } => Some(self.on_sent(id, at, operation)),
-                Event::Fate(ref record) => self.on_fate(id, record),
-                Event::Received { at, operation, .. } => self.on_received(id, at, operation),
-                _ => None,
-            };
-            if followed.as_ref().is_some_and(Message::is_complete) {
-                self.in_flight.remove(&id);
+        if let Some(latest) = self.latest.take().filter(|_| self.is_latest_over) {
+            self.in_flight.remove(&latest);
+        }
+        self.unreported = None;
+
+        let id = MessageId::of(event)?;
+        let known = match event {
+            Event::Sent { at, .. } => {
+                let new = || Message::unreported(id);
+                Some(self.in_flight.touch(*at, self.memory, id, new))
             }
-            followed.unwrap_or_else(|| Message::unreported(id))
-        });
-        self.latest()
+            _ => self.in_flight.get_mut(&id),
+        };
+        let Some(message) = known.filter(|known| known.is_subject_of(event)) else {
+            return Some(self.unreported.insert(Message::unreported(id)));
+        };
+        message.add(event);
+        self.latest = Some(id);
+        self.is_latest_over = is_response(event) || message.is_complete();
+        Some(message)
     }
 
     /// The message that the latest event is about; `None` if it is about none, or about one of another store.
     #[must_use]
     pub fn latest(&self) -> Option<&Message> {
-        self.latest.as_ref()
-    }
-
-    fn on_sent(&mut self, id: MessageId, at: Duration, operation: OperationId) -> Message {
-        // A message has an event for each of its operations, all at one time. A restarted node uses its numbers again, but later.
-        let sent = Some(PackedDuration::of(at));
-        let same = self.in_flight.get(&id).filter(|known| known.sent == sent);
-        let mut message = same.cloned().unwrap_or_else(|| Message::unreported(id));
-        message.sent = sent;
-        message.operations.push(operation);
-        self.in_flight.insert(at, self.memory, id, message.clone());
-        message
-    }
-
-    fn on_fate(&mut self, id: MessageId, record: &MessageRecord) -> Option<Message> {
-        if record.direction == Direction::Response {
-            return self.in_flight.remove(&id);
-        }
-        // A node's message has one fate, so a second belongs to another message with its number. A client's request may be tried again.
-        let is_open = |known: &&mut Message| known.verdict.is_none() || id.is_from_client();
-        let message = self.in_flight.get_mut(&id).filter(is_open)?;
-        message.verdict = Some(record.verdict);
-        message.arrival = record.arrival().map(PackedDuration::of);
-        Some(message.clone())
-    }
-
-    fn on_received(&mut self, id: MessageId, at: Duration, served: OperationId) -> Option<Message> {
-        let is_same = |known: &&mut Message| known.operation() == Some(served);
-        let message = self.in_flight.get_mut(&id).filter(is_same)?;
-        message.received.push(PackedDuration::of(at));
-        Some(message.clone())
+        let followed = self.latest.and_then(|id| self.in_flight.get(&id));
+        followed.or(self.unreported.as_ref())
     }
 }
 
@@ -127,6 +112,39 @@ impl Message {
             verdict: None,
             arrival: None,
             received: SmallVec::new(),
+        }
+    }
+
+    /// False if an event with this message's number is about another message.
+    fn is_subject_of(&self, event: &Event) -> bool {
+        match event {
+            // A node's message has one fate. A client's request may be tried again.
+            Event::Fate(_) => {
+                self.verdict.is_none() || self.id.is_from_client() || is_response(event)
+            }
+            Event::Received { operation, .. } => self.operation() == Some(*operation),
+            _ => true,
+        }
+    }
+
+    /// Adds what an event says about this message.
+    fn add(&mut self, event: &Event) {
+        match event {
+            Event::Sent { at, operation, .. } => {
+                // A message has an event for each of its operations, all at one time. A restarted node uses its numbers again, but later.
+                let sent = PackedDuration::of(*at);
+                if self.sent.is_some_and(|earlier| earlier != sent) {
+                    *self = Self::unreported(self.id);
+                }
+                self.sent = Some(sent);
+                self.operations.push(*operation);
+            }
+            Event::Fate(record) if !is_response(event) => {
+                self.verdict = Some(record.verdict);
+                self.arrival = record.arrival().map(PackedDuration::of);
+            }
+            Event::Received { at, .. } => self.received.push(PackedDuration::of(*at)),
+            _ => {}
         }
     }
 
@@ -154,4 +172,9 @@ impl MessageId {
     pub fn is_from_client(self) -> bool {
         self.from.role() == Role::Client
     }
+}
+
+/// True if the event is the fate of a response to a client.
+fn is_response(event: &Event) -> bool {
+    matches!(event, Event::Fate(record) if record.direction == Direction::Response)
 }

@@ -258,7 +258,6 @@ impl RunObserver {
         if !matches!(event, Event::Fault(_)) {
             self.end = self.end.max(event.at());
         }
-        self.messages.observe(event);
 
         // Most events are about messages, and few metrics need them, so they take a shorter path.
         if let Event::Sent { .. } | Event::Received { .. } | Event::Fate(_) = event {
@@ -266,6 +265,7 @@ impl RunObserver {
         }
 
         // The shared state comes first, because the metrics read it.
+        self.messages.observe(event);
         self.phases.observe(event);
         let verdict = self.judge.observe(event);
         self.holdings.observe(event, &self.judge);
@@ -476,7 +476,7 @@ impl RunObserver {
             place: None,
             is_closing_read: false,
             key: None,
-            message: self.messages.latest(),
+            message: self.messages.observe(event),
             verdict: None,
             causality: None,
             could_miss_cause: false,

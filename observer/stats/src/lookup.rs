@@ -53,10 +53,21 @@ impl<K: Eq + Hash, V> ExpiringMap<K, V> {
     /// Inserts or replaces a value. From time to time this also drops entries older than `memory`.
     pub fn insert(&mut self, now: Duration, memory: Duration, key: K, value: V) {
         self.entries.insert(key, (now, value));
-        if self.entries.len() >= self.cleanup_at {
-            self.entries.retain(|_, (at, _)| *at + memory >= now);
-            self.cleanup_at = MIN_CLEANUP_SIZE.max(2 * self.entries.len());
-        }
+        self.drop_old_entries(now, memory);
+    }
+
+    /// Returns a value for changing, and counts it as inserted `now`. If the key has none, the result of `new` is inserted first.
+    pub fn touch(
+        &mut self,
+        now: Duration,
+        memory: Duration,
+        key: K,
+        new: impl FnOnce() -> V,
+    ) -> &mut V {
+        self.drop_old_entries(now, memory);
+        let (at, value) = self.entries.entry(key).or_insert_with(|| (now, new()));
+        *at = now;
+        value
     }
 
     pub fn get(&self, key: &K) -> Option<&V> {
@@ -69,6 +80,13 @@ impl<K: Eq + Hash, V> ExpiringMap<K, V> {
 
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key).map(|(_, value)| value)
+    }
+
+    fn drop_old_entries(&mut self, now: Duration, memory: Duration) {
+        if self.entries.len() >= self.cleanup_at {
+            self.entries.retain(|_, (at, _)| *at + memory >= now);
+            self.cleanup_at = MIN_CLEANUP_SIZE.max(2 * self.entries.len());
+        }
     }
 }
 
