@@ -59,6 +59,7 @@ pub use lookahead::Lookahead;
 pub(crate) use order::{Moment, precedes};
 pub use unjudged::UnjudgedReason;
 pub use verdict::{Judgement, LostWrite, Staleness, Verdict};
+pub(crate) use writes::MissDetails;
 pub use writes::{
     AnswerAge, EmptyReadExplanation, GuaranteeResult, SessionGuarantees, WriteStatus,
 };

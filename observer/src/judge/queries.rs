@@ -2,7 +2,8 @@
 
 use super::writes::Write;
 use super::{
-    ConflictModel, EmptyReadExplanation, LostWrite, SessionGuarantees, StalenessJudge, WriteStatus,
+    ConflictModel, EmptyReadExplanation, LostWrite, MissDetails, SessionGuarantees, StalenessJudge,
+    WriteStatus,
 };
 use bytes::Bytes;
 use std::time::Duration;
@@ -50,9 +51,15 @@ impl StalenessJudge {
         &self.absent.missed
     }
 
-    /// For each of the [missed](Self::missed) writes: true if it is an update, and the read returned a concurrent update in its place.
-    pub(crate) fn are_displaced_updates(&self) -> &[bool] {
-        &self.absent.are_displaced_updates
+    /// The one of the [missed](Self::missed) writes that was complete last.
+    #[must_use]
+    pub fn newest_missed(&self) -> Option<(OperationId, Duration)> {
+        self.absent.newest
+    }
+
+    /// One entry for each of the [missed](Self::missed) writes.
+    pub(crate) fn miss_details(&self) -> &[MissDetails] {
+        &self.absent.details
     }
 
     /// Says whether the last checked read found nothing, and can be explained only by assuming that a timed-out delete took effect. This

@@ -3,6 +3,7 @@
 //! Writes are numbered in the order in which they begin, and a set of writes is a [`Ranges`] of these indices. This file records the
 //! writes. The child module `judgement` compares a read's answer with them.
 
+mod absent;
 mod age;
 mod deletes;
 mod doubt;
@@ -15,10 +16,11 @@ mod single_value;
 mod uncovered;
 mod unknown_replacements;
 
+pub(super) use absent::AbsentWrites;
+pub(crate) use absent::MissDetails;
 pub use age::AnswerAge;
 pub use excuses::EmptyReadExplanation;
 pub use guarantees::{GuaranteeResult, SessionGuarantees};
-pub(super) use judgement::AbsentWrites;
 use uncovered::UncoveredWrites;
 
 use super::order::{Completion, Moment, PackedMoment, finished_until, precedes};
@@ -115,6 +117,7 @@ pub(super) enum WriteContext {
 /// A put or delete of a key.
 pub(super) struct Write {
     pub(super) id: OperationId,
+    index: u32,
     kind: OperationKind,
     /// This write's position in the multi-key write that it belongs to; `None` for a write of a single key.
     pub(super) part: Option<PartPosition>,
@@ -310,6 +313,7 @@ impl KeyWrites {
         self.open += 1;
         self.recent.push_back(Write {
             id: invocation.id,
+            index,
             kind: invocation.kind,
             part: PartPosition::of(invocation),
             begun: invocation.invoked,
@@ -481,10 +485,10 @@ impl Write {
     }
 }
 
-/// The staleness of a read that began at `begun` and missed these complete writes. `None` if it missed none.
-fn staleness<'a>(begun: Duration, missed: impl Iterator<Item = &'a Write>) -> Option<Staleness> {
-    let (k, first) = missed.fold((0, Duration::MAX), |(count, first), write| {
-        (count + 1, first.min(write.finish().at))
+/// The staleness of a read that began at `begun` and missed the writes that had these `finishes`. `None` if it missed none.
+fn staleness(begun: Duration, finishes: impl Iterator<Item = Moment>) -> Option<Staleness> {
+    let (k, first) = finishes.fold((0, Duration::MAX), |(count, first), finish| {
+        (count + 1, first.min(finish.at))
     });
     (k > 0).then(|| Staleness {
         t: begun - first,

@@ -106,7 +106,7 @@ pub(crate) struct ArrivalPairs {
     repairs: RecentOperations<ArrivalTimes>,
     /// The writes of the `open` pairs that no repair has delivered either, by the index of their key in `ReplicaContents`, and by the replica
     /// that is awaited. A write stays here until that replica holds it, even if its pair is closed before.
-    undelivered: FastMap<usize, BTreeMap<NodeId, Vec<LocatedWrite>>>,
+    undelivered: FastMap<(usize, NodeId), Vec<LocatedWrite>>,
     /// For each write and its first read whose result is final: t*, how long after the write the read would have had to start to be fresh.
     closed: SystematicSample<TStar>,
     /// How many pairs of a write and its first read were left out, because it is unknown when the read reached the replicas.
@@ -436,23 +436,20 @@ impl ArrivalPairs {
         let Some((key, _)) = seen.holdings.current() else {
             return;
         };
-        let Some(by_replica) = self.undelivered.get_mut(&key) else {
+        let Some(writes) = self.undelivered.get_mut(&(key, stored.node)) else {
             return;
         };
-        by_replica.retain(|node, writes| {
-            for version in seen.holdings.held(*node) {
-                let version = seen.judge.locate_version(*version);
-                for write in writes.extract_if(.., |write| version.brings(write)) {
-                    let pair = self.open.get_mut(&write.id);
-                    if let Some(pair) = pair.filter(|pair| pair.by_repair.is_none()) {
-                        pair.note_holders(write.id, |_| stored.at, seen);
-                    }
+        for version in seen.holdings.held(stored.node) {
+            let version = seen.judge.locate_version(*version);
+            for write in writes.extract_if(.., |write| version.brings(write)) {
+                let pair = self.open.get_mut(&write.id);
+                if let Some(pair) = pair.filter(|pair| pair.by_repair.is_none()) {
+                    pair.note_holders(write.id, |_| stored.at, seen);
                 }
             }
-            !writes.is_empty()
-        });
-        if by_replica.is_empty() {
-            self.undelivered.remove(&key);
+        }
+        if writes.is_empty() {
+            self.undelivered.remove(&(key, stored.node));
         }
     }
 
@@ -562,10 +559,12 @@ impl ArrivalPairs {
             };
             pair.note_holders(write, held_since, seen);
             if let (None, Some((key, _))) = (pair.by_repair, seen.holdings.current()) {
-                let by_replica = self.undelivered.entry(key).or_default();
                 let write = seen.judge.locate_write(write);
                 for (node, _) in &pair.awaited {
-                    by_replica.entry(*node).or_default().push(write);
+                    self.undelivered
+                        .entry((key, *node))
+                        .or_default()
+                        .push(write);
                 }
             }
             self.open.insert(write, pair);

@@ -255,14 +255,14 @@ impl CauseCounter {
         let (blame, node) = self.evidence.label(read, missed);
         self.by_cause.entry(blame.cause).or_default().mark(place, 1);
         self.last = Some((read.id, blame.clone()));
-        let newest = missed.iter().max_by_key(|(_, finish)| *finish);
+        let newest = seen.judge.newest_missed().map(|(write, _)| write);
         let row = self.rows.entry(blame.clone()).or_default();
         row.reads += 1;
-        row.missed = row.missed.or(newest.map(|(write, _)| *write));
+        row.missed = row.missed.or(newest);
         if row.witnesses.len() < EXAMPLES {
             row.witnesses.push(read.id);
         }
-        if let (Some(node), Some((write, _))) = (node, newest) {
+        if let (Some(node), Some(write)) = (node, newest) {
             let lacking = self.lacking.entry((node, seen.key)).or_default();
             if lacking.len() == MAX_AWAITED {
                 // The oldest write is the least likely to arrive.
@@ -270,8 +270,8 @@ impl CauseCounter {
             }
             // Cures have no intervals, so reads need not be told apart by their blocks.
             let reads = (blame, Place { block: 0, ..place });
-            let missing = lacking.entry(*write).or_insert_with(|| MissingWrite {
-                write: seen.judge.locate_write(*write),
+            let missing = lacking.entry(write).or_insert_with(|| MissingWrite {
+                write: seen.judge.locate_write(write),
                 reads: BTreeMap::new(),
             });
             *missing.reads.entry(reads).or_default() += 1;

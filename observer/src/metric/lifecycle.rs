@@ -29,11 +29,12 @@ use crate::judge::{ConflictModel, StalenessJudge};
 use crate::scoped::{Share, Spread, Sum};
 use crate::value::EXAMPLES;
 use serde::{Deserialize, Serialize};
-use std::collections::hash_map::Entry;
+use std::num::NonZeroU32;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::{FastMap, grown, lacking};
+use tidemark_stats::packed::PackedDuration;
 use tidemark_verdict::{Chance, MissingObservations, ObservationKind};
 
 #[rustfmt::skip]
@@ -83,7 +84,10 @@ pub(crate) struct Lifecycle {
     updates: Share,
     overwritten: OverwrittenUpdates,
     duplicates: Sum,
-    missed: FastMap<OperationId, MissedWrite>,
+    /// The writes that reads have missed, by the number of their key.
+    missed: FastMap<usize, KeyMisses>,
+    /// The number of writes in `missed`.
+    tracked: usize,
     /// The missed writes for which `missed` had no room.
     left_out: Sum,
 }
@@ -100,18 +104,26 @@ struct KeyReads {
     unread_before: Sum,
 }
 
+/// The writes of one key that reads have missed. They lie side by side, because one read may miss thousands.
+#[derive(Default)]
+struct KeyMisses {
+    /// The position of each write in `writes`, counted from 1, by its index among the writes of the key.
+    positions: Vec<Option<NonZeroU32>>,
+    writes: Vec<MissedWrite>,
+}
+
 /// An acknowledged write that at least one read has missed.
 pub(crate) struct MissedWrite {
-    key: usize,
-    finish: Duration,
+    id: OperationId,
+    finish: PackedDuration,
     /// The start of the last read that missed the write.
-    absent: Duration,
+    absent: PackedDuration,
     /// The position of the last read that missed the write among all reads of the key, counted from 1.
     number: u64,
     /// The start of the last read that found the write before it was missed.
-    pub(crate) present: Option<Duration>,
+    pub(crate) present: Option<PackedDuration>,
     /// The start of the first read in the latest series of reads that missed the write.
-    pub(crate) absent_since: Duration,
+    pub(crate) absent_since: PackedDuration,
     /// True if the write is an update, and the last read that missed it returned a concurrent update in its place.
     is_lost_update: bool,
 }
@@ -149,20 +161,21 @@ impl Metric for Lifecycle {
             [(); 3].map(|()| Spread::default());
         let mut updates = self.updates.clone();
         let mut lost_examples = Vec::new();
-        let mut missed = Vec::from_iter(&self.missed);
-        missed.sort_unstable_by_key(|(id, _)| **id);
-        for (id, write) in missed {
-            let place = run.place_of(*id, write.finish);
-            let window = write.absent.saturating_sub(write.finish);
+        let mut missed = Vec::from_iter(self.missed());
+        missed.sort_unstable_by_key(|(write, _)| write.id);
+        for (write, is_lost) in missed {
+            let (id, finish) = (write.id, write.finish.time());
+            let place = run.place_of(id, finish);
+            let window = write.absent.time().saturating_sub(finish);
             windows.add_time(place, window);
-            if !self.is_lost(write) {
+            if !is_lost {
                 stale.mark(place, 1);
                 stable_latency.add_time(place, window);
                 continue;
             }
             lost.mark(place, 1);
-            let present = write.present.unwrap_or_default();
-            lost_latency.add_time(place, present.saturating_sub(write.finish));
+            let present = write.present.map_or(Duration::ZERO, PackedDuration::time);
+            lost_latency.add_time(place, present.saturating_sub(finish));
             if lost_examples.len() < EXAMPLES {
                 lost_examples.push(id.to_string());
             }
@@ -194,8 +207,10 @@ impl Metric for Lifecycle {
     }
 
     fn missing(&self, _: &RunContext<'_>) -> Vec<MissingObservations> {
-        let is_counted = |write: &&MissedWrite| write.is_lost_update && self.is_lost(write);
-        let counted = self.missed.values().filter(is_counted).count();
+        let counted = self
+            .lost()
+            .filter(|(_, write)| write.is_lost_update)
+            .count();
         Vec::from_iter(self.overwritten.beyond(counted as u64))
     }
 
@@ -226,14 +241,18 @@ impl KeyReads {
 }
 
 impl Lifecycle {
-    /// The record of a write if it is lost, which means that the last read of its key missed it.
-    pub(crate) fn lost(&self, id: OperationId) -> Option<&MissedWrite> {
-        self.missed.get(&id).filter(|write| self.is_lost(write))
+    /// The writes that the last read of their key missed, in any order.
+    pub(crate) fn lost(&self) -> impl Iterator<Item = (OperationId, &MissedWrite)> {
+        let missed = self.missed();
+        missed.filter_map(|(write, is_lost)| is_lost.then_some((write.id, write)))
     }
 
-    /// True if the last read of the write's key missed it.
-    fn is_lost(&self, write: &MissedWrite) -> bool {
-        write.number == self.keys[write.key].reads
+    /// The writes that any read missed, in any order, each with whether the last read of its key did.
+    fn missed(&self) -> impl Iterator<Item = (&MissedWrite, bool)> {
+        self.missed.iter().flat_map(|(key, misses)| {
+            let reads = self.keys[*key].reads;
+            (misses.writes.iter()).map(move |write| (write, write.number == reads))
+        })
     }
 
     /// Updates the writes of the key with number `index` according to which of them a read found or missed.
@@ -246,42 +265,11 @@ impl Lifecycle {
         let key = grown(&mut self.keys, index);
         key.reads += 1;
         key.unread_before = Sum::default();
-        let previous_read = key.read;
-
-        // Start or continue the record of every write that this read missed. Such a write is no longer unread.
-        let missed = seen.judge.missed().iter();
-        for ((id, finish), is_lost_update) in missed.zip(seen.judge.are_displaced_updates()) {
-            let is_full = self.missed.len() == MAX_TRACKED;
-            let write = match self.missed.entry(*id) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => {
-                    let was_never_found = key.take_unread(*id);
-                    if is_full {
-                        self.left_out
-                            .mark(seen.place_of(Some(id.issuer()), *finish), 1);
-                        continue;
-                    }
-                    new.insert(MissedWrite {
-                        key: index,
-                        finish: *finish,
-                        absent: read.invoked,
-                        number: key.reads,
-                        present: (!was_never_found).then_some(previous_read),
-                        absent_since: read.invoked,
-                        is_lost_update: *is_lost_update,
-                    })
-                }
-            };
-            if write.number + 1 < key.reads {
-                // The previous read did not miss the write, so it has disappeared again.
-                write.present = Some(previous_read);
-                write.absent_since = read.invoked;
-            }
-            write.absent = read.invoked.max(write.absent);
-            write.number = key.reads;
-            write.is_lost_update = *is_lost_update;
+        if !seen.judge.missed().is_empty() {
+            self.note_missed(seen, read, index);
         }
 
+        let key = &mut self.keys[index];
         // A write is also no longer unread once a read begins after it or returns it.
         key.unread
             .retain(|(id, finish)| *finish >= read.invoked && !versions.contains(id));
@@ -291,6 +279,49 @@ impl Lifecycle {
             key.unread = Vec::new();
         }
         key.read = read.invoked;
+    }
+
+    /// Starts or continues the record of every write that a read of the key with number `index` has missed. Such a write is no longer
+    /// unread.
+    fn note_missed(&mut self, seen: &ObservedEvent<'_>, read: &Operation, index: usize) {
+        let key = &mut self.keys[index];
+        let KeyMisses { positions, writes } = self.missed.entry(index).or_default();
+        let start = PackedDuration::of(read.invoked);
+        let previous_start = PackedDuration::of(key.read);
+        let missed = seen.judge.missed().iter();
+        for ((id, finish), details) in missed.zip(seen.judge.miss_details()) {
+            let position = grown(positions, details.index as usize);
+            let Some(position) = position else {
+                let was_never_found = key.take_unread(*id);
+                if self.tracked == MAX_TRACKED {
+                    let place = seen.place_of(Some(id.issuer()), *finish);
+                    self.left_out.mark(place, 1);
+                    continue;
+                }
+                writes.push(MissedWrite {
+                    id: *id,
+                    finish: PackedDuration::of(*finish),
+                    absent: start,
+                    number: key.reads,
+                    present: (!was_never_found).then_some(previous_start),
+                    absent_since: start,
+                    is_lost_update: details.is_displaced_update,
+                });
+                *position = NonZeroU32::new(writes.len() as u32);
+                self.tracked += 1;
+                continue;
+            };
+
+            let write = &mut writes[position.get() as usize - 1];
+            if write.number + 1 < key.reads {
+                // The previous read did not miss the write, so it has disappeared again.
+                write.present = Some(previous_start);
+                write.absent_since = start;
+            }
+            write.absent = start.max(write.absent);
+            write.number = key.reads;
+            write.is_lost_update = details.is_displaced_update;
+        }
     }
 }
 

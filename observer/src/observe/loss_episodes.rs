@@ -51,10 +51,11 @@ pub(super) fn find(reads: &Lifecycle, run: &RunContext<'_>) -> Option<Losses> {
         "faults",
     ]);
 
+    let missed_by_last_reads = BTreeMap::from_iter(reads.lost());
     for Loss { begun, id, key } in lost_writes(run) {
-        let missed = reads.lost(id);
-        let last_found = missed.and_then(|write| write.present);
-        let missing_since = missed.map(|write| write.absent_since);
+        let missed = missed_by_last_reads.get(&id);
+        let last_found = missed.and_then(|write| Some(write.present?.time()));
+        let missing_since = missed.map(|write| write.absent_since.time());
         let from = last_found.unwrap_or(begun);
         let until = missing_since.map_or(Duration::MAX, |at| at + LAG);
         let faults = faults_between(run, from, until);

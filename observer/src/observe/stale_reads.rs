@@ -85,10 +85,9 @@ impl StaleReads {
 
 impl Metric for StaleReads {
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        let newest = seen.judge.missed().iter().max_by_key(|(_, finish)| *finish);
         if let Some((read, place)) = seen.answered_read()
             && let Some(Verdict::Judged(judgement)) = seen.verdict
-            && let Some((missed, _)) = newest
+            && let Some((missed, _)) = seen.judge.newest_missed()
             && let Some(staleness) = judgement.staleness
             && self.rows.len() < MAX_TRACKED
         {
@@ -98,7 +97,7 @@ impl Metric for StaleReads {
                 invoked: read.invoked,
                 phase: place.phase,
                 staleness,
-                missed: *missed,
+                missed,
                 blame: None,
             });
         }

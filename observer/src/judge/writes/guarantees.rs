@@ -3,7 +3,7 @@
 //! Reference: D. Terry et al., “Session guarantees for weakly consistent replicated data”, PDIS 1994; F. Freitas et al.,
 //! “Characterizing the consistency of online services”, DSN 2016, for the part of them that a reader can see.
 
-use super::{KeyWrites, UncoveredWrites, Write, combined, staleness};
+use super::{AbsentWrites, KeyWrites, UncoveredWrites, Write, combined, staleness};
 use crate::judge::order::{Moment, precedes};
 use crate::judge::session::{Session, VersionRead};
 use crate::judge::{ConflictModel, Staleness};
@@ -54,13 +54,13 @@ pub(super) struct CompletedRead<'a> {
     pub(super) returned: &'a [u32],
     pub(super) uncovered: &'a UncoveredWrites<'a>,
     /// The writes that were complete when the read began, and that the answer neither has nor supersedes.
-    pub(super) missed: &'a [&'a Write],
+    pub(super) absent: &'a AbsentWrites,
     /// When each returned version had taken effect. If the store keeps one value per key, a write that began after all these moments is
     /// newer than the answer.
     pub(super) answer_ends: &'a [Moment],
 }
 
-impl<'a> CompletedRead<'a> {
+impl CompletedRead<'_> {
     /// Checks all session guarantees for this read. `view` says whether the store keeps siblings or only one value per key.
     pub(super) fn guarantees(&self, view: ConflictModel) -> SessionGuarantees {
         let guarantees = self.guarantees_with_siblings();
@@ -85,10 +85,10 @@ impl<'a> CompletedRead<'a> {
         let has_written = session.is_some_and(|session| session.has_written_before(self.begun));
         let session_with_reads = session.filter(|session| session.has_read_before(self.begun));
         SessionGuarantees {
-            read_your_writes: has_written
-                .then(|| self.read_your_writes(self.missed.iter().copied())),
+            read_your_writes: has_written.then(|| self.read_your_writes(self.absent.finishes())),
             read_your_writes_single_value: has_written.then(|| {
-                self.read_your_writes(self.writes.newer_than_answer(self.begun, self.answer_ends))
+                let newer = self.writes.newer_than_answer(self.begun, self.answer_ends);
+                self.read_your_writes(newer.map(Write::finish))
             }),
             monotonic_reads: session_with_reads.map(|session| self.monotonic_reads(session)),
             monotonic_reads_single_value: session_with_reads
@@ -98,9 +98,10 @@ impl<'a> CompletedRead<'a> {
         }
     }
 
-    /// Read-your-writes is broken if one of the `missed` writes comes from the reader's own session.
-    fn read_your_writes(&self, missed: impl Iterator<Item = &'a Write>) -> GuaranteeResult {
-        let own_writes = missed.filter(|write| is_same_session(write.id, self.begun.operation));
+    /// Read-your-writes is broken if one of the `missed` writes, which are given by their finishes, comes from the reader's own session.
+    fn read_your_writes(&self, missed: impl Iterator<Item = Moment>) -> GuaranteeResult {
+        let own_writes =
+            missed.filter(|write| is_same_session(write.operation, self.begun.operation));
         GuaranteeResult::new(staleness(self.begun.at, own_writes))
     }
 
@@ -141,10 +142,10 @@ impl<'a> CompletedRead<'a> {
         if successors.is_empty() {
             return None;
         }
-        let missed_predecessors = self.missed.iter().copied().filter(|missed| {
+        let missed_predecessors = self.absent.finishes().filter(|missed| {
             successors.iter().any(|successor| {
-                is_same_session(successor.id, missed.id)
-                    && precedes(missed.finish(), successor.start())
+                is_same_session(successor.id, missed.operation)
+                    && precedes(*missed, successor.start())
             })
         });
         Some(GuaranteeResult::new(staleness(
@@ -202,7 +203,7 @@ impl<'a> CompletedRead<'a> {
             .uncovered
             .writes
             .iter()
-            .filter(|(index, write)| lacking.contains(*index) && !write.has_failed());
+            .filter(|write| lacking.contains(write.index) && !write.has_failed());
         Some(Staleness {
             t: self.begun.at.saturating_sub(first_known),
             // `uncovered` lists only remembered writes, but at least one version is known to be missing.

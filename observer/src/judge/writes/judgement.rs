@@ -3,8 +3,8 @@
 use super::excuses::Excuse;
 use super::guarantees::{CompletedRead, SessionGuarantees};
 use super::{
-    AnswerVersions, EmptyReadExplanation, KeyWrites, UncoveredWrites, Write, WriteState, combined,
-    staleness,
+    AbsentWrites, AnswerVersions, EmptyReadExplanation, KeyWrites, UncoveredWrites, Write,
+    WriteState, combined, staleness,
 };
 use crate::judge::order::{Moment, precedes};
 use crate::judge::past::{MissedWrites, UncoveredPast};
@@ -12,7 +12,6 @@ use crate::judge::{ConflictModel, Judgement, Staleness};
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::Operation;
-use tidemark_core::id::OperationId;
 use tidemark_stats::packed::PackedDuration;
 
 /// The result of comparing a read with the writes of its key.
@@ -20,24 +19,6 @@ pub(in crate::judge) struct ReadFindings {
     /// Whether the read was stale, and by how much. `None` if no write had been acknowledged when the read began.
     pub(in crate::judge) judgement: Option<Judgement>,
     pub(in crate::judge) guarantees: SessionGuarantees,
-}
-
-/// The writes that the answer of a read does not have.
-#[derive(Default)]
-pub(in crate::judge) struct AbsentWrites {
-    /// The writes that the answer neither has nor supersedes, even those that were not complete.
-    pub(in crate::judge) lacked: Vec<OperationId>,
-    /// The complete writes that make the read stale, each with the time of its completion.
-    pub(in crate::judge) missed: Vec<(OperationId, Duration)>,
-    /// For each of `missed`: true if it is an update, and the answer has an update that it does not supersede.
-    pub(in crate::judge) are_displaced_updates: Vec<bool>,
-}
-
-impl AbsentWrites {
-    pub(in crate::judge) fn clear_missed(&mut self) {
-        self.missed.clear();
-        self.are_displaced_updates.clear();
-    }
 }
 
 impl KeyWrites {
@@ -52,11 +33,14 @@ impl KeyWrites {
         let start = Moment::start_of(read);
         let answer_ends = self.answer_ends(answer);
         let uncovered = self.uncovered_by_read(answer);
-        let mut not_superseded = Vec::with_capacity(uncovered.writes.len());
+        let returned = answer.versions.iter().filter_map(|index| self.get(*index));
+        let updates: SmallVec<[&Write; 2]> =
+            returned.filter(|write| write.has_ancestors()).collect();
+        // These are the writes that a store with siblings misses. If it keeps one value, there are none.
         for write in self.lacked(&uncovered, answer.versions) {
             absent.lacked.push(write.id);
             if write.is_complete() && precedes(write.finish(), start) {
-                not_superseded.push(write);
+                absent.add_missed(write, &updates);
             }
         }
 
@@ -66,7 +50,7 @@ impl KeyWrites {
             begun: start,
             returned: answer.versions,
             uncovered: &uncovered,
-            missed: &not_superseded,
+            absent,
             answer_ends: &answer_ends,
         };
         let guarantees = completed_read.guarantees(self.view);
@@ -89,7 +73,7 @@ impl KeyWrites {
         let misses_all_forgotten = answer_ends.is_empty();
         let single_value = self.total_staleness(
             start,
-            &newer,
+            newer.iter().map(|write| write.finish()),
             misses_all_forgotten.then_some(self.past.complete),
         );
 
@@ -97,15 +81,19 @@ impl KeyWrites {
         let misses_all_forgotten = uncovered.past == UncoveredPast::Everything;
         let multi_value = self.total_staleness(
             start,
-            &not_superseded,
+            absent.finishes(),
             misses_all_forgotten.then_some(self.past.lasting),
         );
 
-        let (staleness, missed_writes) = match self.view {
-            ConflictModel::Siblings => (multi_value, &not_superseded[..]),
-            ConflictModel::OneValue => (single_value, &newer[..]),
+        let staleness = match self.view {
+            ConflictModel::Siblings => multi_value,
+            ConflictModel::OneValue => {
+                for write in &newer {
+                    absent.add_missed(write, &updates);
+                }
+                single_value
+            }
         };
-        self.note_missed(missed_writes, answer.versions, absent);
 
         let depends_on_forgotten_writes = answer.has_forgotten
             || self.past.was_returned
@@ -132,30 +120,6 @@ impl KeyWrites {
         }
     }
 
-    /// Adds to `absent` the writes that a read has `missed`, which `returned` these versions.
-    fn note_missed(&self, missed: &[&Write], returned: &[u32], absent: &mut AbsentWrites) {
-        if missed.is_empty() {
-            return;
-        }
-        let updates: SmallVec<[(u32, Duration); 2]> = (returned.iter())
-            .filter_map(|index| Some((*index, self.get(*index)?)))
-            .filter(|(_, write)| write.has_ancestors())
-            .map(|(index, write)| (index, write.begun))
-            .collect();
-        let updates = &updates[..];
-        let is_displaced_update = |write: &&Write| {
-            // No write supersedes one that began after its end. That spares nearly all searches among the ancestors during a partition.
-            let is_concurrent = |(index, begun): &(u32, Duration)| {
-                write.finish().at < *begun || !write.may_supersede(*index)
-            };
-            write.has_ancestors() && updates.iter().any(is_concurrent)
-        };
-        let finishes = missed.iter().map(|write| (write.id, write.finish().at));
-        absent.missed.extend(finishes);
-        let are_displaced = missed.iter().map(is_displaced_update);
-        absent.are_displaced_updates.extend(are_displaced);
-    }
-
     /// Returns when a write of this key was last acknowledged before `start`. This includes old writes of which only a summary is kept.
     fn last_completion_before(&self, start: Moment) -> Option<Moment> {
         let remembered = self.complete_before(start).next().map(Write::finish);
@@ -166,15 +130,15 @@ impl KeyWrites {
         }
     }
 
-    /// Computes the staleness of a read that began at `start`; `None` if it missed no write. `remembered` lists the recent writes that it
-    /// missed. `forgotten` sums up the old missed writes, whose details are no longer kept.
+    /// Computes the staleness of a read that began at `start`; `None` if it missed no write. `remembered` has the finishes of the recent
+    /// writes that it missed. `forgotten` sums up the old missed writes, whose details are no longer kept.
     fn total_staleness(
         &self,
         start: Moment,
-        remembered: &[&Write],
+        remembered: impl Iterator<Item = Moment>,
         forgotten: Option<MissedWrites>,
     ) -> Option<Staleness> {
-        let of_remembered = staleness(start.at, remembered.iter().copied());
+        let of_remembered = staleness(start.at, remembered);
 
         // Forgotten writes can only be counted together, so they count only if all were complete before the read.
         if let Some(MissedWrites {
@@ -227,7 +191,7 @@ impl KeyWrites {
                 uncovered
                     .writes
                     .iter()
-                    .any(|(_, write)| is_before_read(write.seen_at())),
+                    .any(|write| is_before_read(write.seen_at())),
                 uncovered.past == UncoveredPast::Everything,
             ),
             ConflictModel::OneValue => (

@@ -10,8 +10,8 @@ use tidemark_stats::ranges::Ranges;
 pub(in crate::judge) struct UncoveredWrites<'a> {
     /// The writes that a read's answer accounts for: it returns them or may supersede them, or a delete may have removed them.
     pub(in crate::judge) covered: Ranges,
-    /// The writes that a read's answer does not account for, each with its index. Writes that are too old to be remembered are left out.
-    pub(in crate::judge) writes: Vec<(u32, &'a Write)>,
+    /// The writes that a read's answer does not account for, oldest first. Writes that are too old to be remembered are left out.
+    pub(in crate::judge) writes: Vec<&'a Write>,
     /// Whether a read's answer fails to account for none, some or all of the writes that are too old to be remembered.
     pub(super) past: UncoveredPast,
 }
@@ -25,15 +25,12 @@ impl KeyWrites {
         if self.open_blind_deletes > 0 || self.view == ConflictModel::OneValue {
             covered.extend(&Ranges::below(self.next_index()));
         }
-        let kept = self
-            .kept
-            .iter()
-            .filter(|(index, _)| !covered.contains(**index));
-        let kept = kept.map(|(index, write)| (*index, &**write));
+        let kept = self.kept.values().map(|write| &**write);
+        let mut writes = Vec::from_iter(kept.filter(|write| !covered.contains(write.index)));
         let gaps = covered.gaps(self.past.base, self.next_index());
-        let recent = gaps.filter_map(|index| Some((index, self.get(index)?)));
+        gaps.for_each(|index| writes.extend(self.get(index)));
         UncoveredWrites {
-            writes: kept.chain(recent).collect(),
+            writes,
             past: self.past.uncovered_by(&covered, self.kept.keys().copied()),
             covered,
         }
@@ -62,7 +59,7 @@ impl KeyWrites {
                 !self.failed.contains(*version) && delete.ancestors.contains(*version)
             })
         };
-        let writes = uncovered.writes.iter().map(|(_, write)| *write);
+        let writes = uncovered.writes.iter().copied();
         writes.filter(move |write| {
             write.kind != OperationKind::Delete || removed_a_returned_version(write)
         })
@@ -109,10 +106,10 @@ impl KeyWrites {
                 && outdated
                     .iter()
                     .any(|version| write.ancestors.contains(*version));
-            is_successor.then_some((index, write))
+            is_successor.then_some(write)
         });
         uncovered.writes.extend(successors);
-        uncovered.writes.sort_unstable_by_key(|(index, _)| *index);
+        uncovered.writes.sort_unstable_by_key(|write| write.index);
         uncovered
     }
 
