@@ -3,7 +3,6 @@
 use super::{Bin, MAX_KEYS, Timeline, name};
 use bytes::Bytes;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_metrics::metric::MAX_TRACKED;
@@ -24,7 +23,8 @@ struct KeyBins {
     /// The key's position in the order of first use.
     number: usize,
     stale: u64,
-    bins: BTreeMap<u64, Bin>,
+    /// The bins with their numbers, in rising order.
+    bins: Vec<(u64, Bin)>,
 }
 
 impl RunningTimeline {
@@ -51,17 +51,18 @@ impl RunningTimeline {
         let key = self.keys.entry(operation.key.clone()).or_insert(KeyBins {
             number,
             stale: 0,
-            bins: BTreeMap::new(),
+            bins: Vec::new(),
         });
         key.stale += u64::from(is_stale);
-        let before = key.bins.len();
+        // Operations return nearly in the order in which they began, so the search begins at the end.
         let bin = self.timeline.number(operation.intended);
-        // Nearly always it is the last bin, which needs no search.
-        match key.bins.last_entry().filter(|last| *last.key() == bin) {
-            Some(last) => last.into_mut().add(operation, is_stale),
-            None => key.bins.entry(bin).or_default().add(operation, is_stale),
+        let earlier = key.bins.iter().rposition(|(number, _)| *number < bin);
+        let index = earlier.map_or(0, |index| index + 1);
+        if key.bins.get(index).is_none_or(|(number, _)| *number != bin) {
+            key.bins.insert(index, (bin, Bin::default()));
+            self.bins += 1;
         }
-        self.bins += key.bins.len() - before;
+        key.bins[index].1.add(operation, is_stale);
 
         // Give up and free the memory. `end` then returns `None`.
         if self.keys.len() > KEYS_IN_MEMORY || self.is_full() {
@@ -85,7 +86,8 @@ impl RunningTimeline {
             (Reverse(key_bins.stale), name, key_bins.number)
         });
         let keys = keys.into_iter().take(MAX_KEYS);
-        self.timeline.keys = keys.map(|(name, key_bins)| (name, key_bins.bins)).collect();
+        let keys = keys.map(|(name, key_bins)| (name, key_bins.bins.into_iter().collect()));
+        self.timeline.keys = keys.collect();
         Some(self.timeline.shortened())
     }
 
