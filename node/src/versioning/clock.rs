@@ -12,7 +12,7 @@
 
 use crate::properties::RetryMemory;
 use crate::versioning::dot_set::{self, Dot};
-use crate::versioning::remembered::{self, IdRange};
+use crate::versioning::remembered::{self, IdRange, IdRanges};
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -100,7 +100,7 @@ impl<'a> VectorClock<'a> {
             let latest = dates.entry(actor).or_default();
             *latest = date.max(*latest);
         }
-        let operations = self.operations().chain(other.operations()).collect();
+        let operations = self.operations().chain(other.operations());
         let dots = dot_set::join(self.dots(), other.dots());
         encode(dots, &dates, &remembered::join(operations, memory))
     }
@@ -112,7 +112,7 @@ impl<'a> VectorClock<'a> {
         if let Some(Timestamp(date)) = written_at {
             dates.insert(dot.actor.bits(), date);
         }
-        let operations = Vec::from_iter(self.operations());
+        let operations = IdRanges::from_iter(self.operations());
         encode(dot_set::with(self.dots(), dot), &dates, &operations)
     }
 
@@ -126,7 +126,7 @@ impl<'a> VectorClock<'a> {
         memory: RetryMemory,
     ) -> VectorClock<'static> {
         let added = is_operation(*ids.end()).then(|| IdRange::new(ids, applied_at));
-        let operations = remembered::join(self.operations().chain(added).collect(), memory);
+        let operations = remembered::join(self.operations().chain(added), memory);
         encode(self.dots().to_vec(), &self.dates(), &operations)
     }
 
@@ -169,7 +169,11 @@ impl<'a> VectorClock<'a> {
             dates.remove(&actor.bits());
         }
         let dots = dot_set::without(self.dots(), &pruned_actors);
-        Some(encode(dots, &dates, &Vec::from_iter(self.operations())))
+        Some(encode(
+            dots,
+            &dates,
+            &IdRanges::from_iter(self.operations()),
+        ))
     }
 
     fn parts(&self) -> ClockParts<'_> {

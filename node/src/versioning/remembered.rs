@@ -16,6 +16,7 @@
 
 use crate::properties::RetryMemory;
 use prost::encoding::{decode_varint, encode_varint};
+use smallvec::SmallVec;
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 use tidemark_core::time::{Timestamp, nanoseconds};
@@ -28,6 +29,9 @@ pub(super) struct IdRange {
     /// When the latest of them was applied, in ticks since 1970.
     tick: u64,
 }
+
+/// The ranges of one clock.
+pub(super) type IdRanges = SmallVec<[IdRange; 32]>;
 
 impl IdRange {
     pub(super) fn new(ids: RangeInclusive<u64>, Timestamp(applied_ns): Timestamp) -> Self {
@@ -44,7 +48,9 @@ impl IdRange {
 }
 
 /// Joins the ranges that touch, and drops those that exceed the limits of `memory`. Returns them sorted.
-pub(super) fn join(mut ranges: Vec<IdRange>, memory: RetryMemory) -> Vec<IdRange> {
+pub(super) fn join(ranges: impl Iterator<Item = IdRange>, memory: RetryMemory) -> IdRanges {
+    let mut ranges = IdRanges::from_iter(ranges);
+
     // Ages count from the newest range, not from the node's time, so that all replicas forget alike. Expiry comes first: a replica must
     // not revive a range that the write's coordinator has dropped.
     let newest = ranges.iter().map(|range| range.tick).max().unwrap_or(0);
@@ -78,6 +84,7 @@ pub(super) fn append(clock: &mut Vec<u8>, ranges: &[IdRange]) {
         return;
     };
     let start = clock.len();
+    clock.reserve(USUAL_RANGE_BYTES * (ranges.len() + 2));
     encode_varint(newest, clock);
     for range in ranges {
         encode_varint((range.first ^ CLIENT_BIT) >> NUMBER_BITS, clock);
@@ -118,6 +125,8 @@ pub(super) fn decode(mut encoded: &[u8]) -> impl Iterator<Item = IdRange> {
     })
 }
 
+/// The size of most encoded ranges, at most.
+const USUAL_RANGE_BYTES: usize = 8;
 /// The unit in which ranges are dated: 100 ms, so that an age of up to 12 s takes one byte.
 const TICK_NS: u64 = 100_000_000;
 /// The bit that is set in the id of every client's operation.
@@ -142,13 +151,13 @@ mod tests {
     /// If this fails, a write that the clock has not seen is dropped as a copy, or clocks grow with every write.
     #[test]
     fn ranges_are_joined_only_where_they_touch() {
-        let ranges = vec![
+        let ranges = [
             range(9, 12, 3),
             range(1, 4, 1),
             range(5, 7, 2),
             range(1, 4, 1),
         ];
-        let joined = join(ranges, RetryMemory::default());
+        let joined = join(ranges.into_iter(), RetryMemory::default()).to_vec();
         assert_eq!(joined, [range(1, 7, 2), range(9, 12, 3)]);
     }
 
@@ -157,8 +166,8 @@ mod tests {
     fn the_oldest_ranges_leave_by_age_and_by_count() {
         let left = |within_s, most| {
             let within = Span(Duration::from_secs(within_s));
-            let ranges = vec![range(1, 1, 30), range(3, 3, 10), range(5, 5, 20)];
-            join(ranges, RetryMemory { within, most })
+            let ranges = [range(1, 1, 30), range(3, 3, 10), range(5, 5, 20)];
+            join(ranges.into_iter(), RetryMemory { within, most }).to_vec()
         };
         let latest = [range(1, 1, 30), range(5, 5, 20)];
         assert_eq!(left(20, 3).len(), 3);

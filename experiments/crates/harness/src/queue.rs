@@ -1,6 +1,6 @@
 //! A queue by time. Events at the same time come out in the order in which they were pushed.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 use tidemark_core::time::nanoseconds;
@@ -10,7 +10,7 @@ pub struct EventQueue<T> {
     heap: BinaryHeap<Reverse<HeapEntry>>,
     /// The events. They stay in place, so that the heap only has to move small entries.
     slots: Vec<Option<T>>,
-    free_slots: Vec<u32>,
+    free_slots: Vec<usize>,
     /// The number of events pushed so far. It orders events of the same time.
     pushed: u64,
 }
@@ -31,17 +31,17 @@ impl<T> EventQueue<T> {
     pub fn push(&mut self, at: Duration, event: T) {
         let slot = match self.free_slots.pop() {
             Some(slot) => {
-                self.slots[slot as usize] = Some(event);
+                self.slots[slot] = Some(event);
                 slot
             }
             None => {
                 self.slots.push(Some(event));
-                u32::try_from(self.slots.len() - 1).expect("fewer events than 2^32 at once")
+                self.slots.len() - 1
             }
         };
         self.pushed += 1;
-        let order = u128::from(nanoseconds(at)) << 64 | u128::from(self.pushed);
-        self.heap.push(Reverse(HeapEntry { order, slot }));
+        let entry = HeapEntry::new(at, self.pushed, slot);
+        self.heap.push(Reverse(entry));
     }
 
     /// The time of the earliest event; `None` if the queue is empty.
@@ -52,46 +52,38 @@ impl<T> EventQueue<T> {
     /// Removes the earliest event, and returns it with its time.
     pub fn pop(&mut self) -> Option<(Duration, T)> {
         let Reverse(first) = self.heap.pop()?;
-        self.free_slots.push(first.slot);
-        Some((first.at(), self.slots[first.slot as usize].take()?))
+        self.free_slots.push(first.slot());
+        Some((first.at(), self.slots[first.slot()].take()?))
     }
 }
 
-/// An event's place in the queue. Time and order of arrival share one number, so that comparing two entries needs no branch.
-struct HeapEntry {
-    /// The event's time in nanoseconds in the upper 64 bits, and its number of arrival in the lower 64.
-    order: u128,
-    slot: u32,
-}
+/// An event's place in the queue, as one number, so that comparing two entries needs no branch. From the highest bits down, it has the
+/// event's time in nanoseconds (64 bits), its number of arrival, and its slot.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct HeapEntry(u128);
 
 impl HeapEntry {
     #[inline]
+    fn new(at: Duration, arrival: u64, slot: usize) -> Self {
+        assert!(
+            slot < 1 << SLOT_BITS && arrival < 1 << (64 - SLOT_BITS),
+            "a queue takes fewer than 2^37 events, and holds fewer than 2^27 at once"
+        );
+        Self(u128::from(nanoseconds(at)) << 64 | u128::from(arrival << SLOT_BITS | slot as u64))
+    }
+
+    #[inline]
     fn at(&self) -> Duration {
-        Duration::from_nanos((self.order >> 64) as u64)
+        Duration::from_nanos((self.0 >> 64) as u64)
     }
-}
 
-impl Ord for HeapEntry {
     #[inline]
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.order.cmp(&other.order)
+    fn slot(&self) -> usize {
+        self.0 as usize % (1 << SLOT_BITS)
     }
 }
 
-impl PartialOrd for HeapEntry {
-    #[inline]
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for HeapEntry {
-    fn eq(&self, other: &Self) -> bool {
-        self.order == other.order
-    }
-}
-
-impl Eq for HeapEntry {}
+const SLOT_BITS: u32 = 27;
 
 #[cfg(test)]
 mod tests {

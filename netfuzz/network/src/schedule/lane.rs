@@ -4,6 +4,7 @@ use crate::draw::LaneSeed;
 use crate::packet::travel;
 use crate::rule::DrawScope;
 use crate::schedule::scheduled_rule::ScheduledRule;
+use smallvec::SmallVec;
 use std::borrow::Cow;
 use tidemark_core::event::Direction;
 use tidemark_core::id::NodeId;
@@ -18,7 +19,7 @@ pub(super) struct Lane {
     pub(super) direction: Direction,
     pub(super) method: Cow<'static, str>,
     /// The rules that can affect the lane at some time, in the order of the plan.
-    pub(super) rules: Vec<LaneRule>,
+    pub(super) rules: SmallVec<[LaneRule; 2]>,
     /// True if a rule on this lane, such as a throttle, needs to know the size of each message.
     pub(super) counts_bytes: bool,
 }
@@ -53,7 +54,7 @@ impl Lane {
             direction,
         } = link;
         let (sender, receiver) = travel(from, to, direction);
-        let mut rules = Vec::new();
+        let mut rules = SmallVec::new();
         let mut counts_bytes = false;
         for (rule_index, scheduled) in network_rules.iter().enumerate() {
             let can_affect_lane = scheduled.selector.concerns(from, to, method, direction)

@@ -39,7 +39,7 @@ use retries::RetryPolicy;
 use route::Router;
 use scan::ScanMethod;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
@@ -51,6 +51,7 @@ use tidemark_replica::random;
 use tidemark_replica::request::{
     ReadQuorumOptions, Refusal, Reply, Request, StatusCode, WriteQuorumOptions,
 };
+use tidemark_stats::lookup::{FastMap, FastSet};
 use tidemark_verdict::Incident;
 
 /// What the clients ask the back-end to do.
@@ -114,7 +115,7 @@ pub struct Clients {
     /// The number of initial keys written so far. Clients take turns in writing them.
     preloaded_keys: u64,
     /// The keys that were not preloaded, and whose replicas have been reported to the observer.
-    placed_keys: BTreeSet<Bytes>,
+    placed_keys: FastSet<Bytes>,
     /// The attempts in flight, by their numbers. All have the same timeout, so the first expires first.
     in_flight: BTreeMap<u64, Box<PendingOperation>>,
     /// The number of attempts sent so far.
@@ -143,13 +144,13 @@ struct Session {
     /// The operation that the client began last.
     latest: Option<LatestOperation>,
     /// The last context received for each key, if the client has to remember it.
-    last_read: BTreeMap<Bytes, LastRead>,
+    last_read: FastMap<Bytes, LastRead>,
     /// The session tokens to send with the next request. The token of a reply replaces those that its request carried.
     tokens: Vec<Bytes>,
     /// The timestamp of the client's latest write, in nanoseconds.
     last_timestamp: u64,
     /// For recently written keys, the number of the client's latest write. Empty if no write of the run can arrive twice.
-    last_writes: BTreeMap<Bytes, u64>,
+    last_writes: FastMap<Bytes, u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -277,7 +278,7 @@ impl Clients {
             tasks: BTreeMap::new(),
             tasks_scheduled: 0,
             preloaded_keys: 0,
-            placed_keys: BTreeSet::new(),
+            placed_keys: FastSet::default(),
             in_flight: BTreeMap::new(),
             attempts: 0,
             is_held: false,
