@@ -9,7 +9,6 @@
 mod flow;
 mod pacer;
 mod path;
-mod woken;
 
 use super::link::Link;
 use super::tap::SharedTap;
@@ -19,7 +18,6 @@ use std::io;
 use std::sync::Arc;
 use tidemark_core::event::Direction;
 use tokio::net::TcpStream;
-use woken::when_woken;
 
 /// Connects to the link's receiver, and forwards both directions of a caller's connection until they have ended.
 pub(super) async fn forward(link: Arc<Link>, mut caller: TcpStream) -> io::Result<()> {
@@ -32,16 +30,11 @@ pub(super) async fn forward(link: Arc<Link>, mut caller: TcpStream) -> io::Resul
         link.injector
             .closed(link.lane(&link.method(&link.service), direction))
     });
-    let cut = async {
-        tokio::select! {
-            () = closed => {}
-            () = closed_back => {}
-        }
-    };
     let ending = tokio::select! {
         biased;
         ending = connect_and_forward(&shared, &mut requests, &mut caller, &mut receiver) => ending,
-        () = when_woken(cut) => Pause::Reset,
+        () = closed => Pause::Reset,
+        () = closed_back => Pause::Reset,
     };
     if ending == Pause::Closed {
         return Ok(());
@@ -78,7 +71,7 @@ async fn connect_and_forward<'a>(
     let (mut from_receiver, to_receiver) = receiver.insert(connected).split();
     let mut responses = Flow::of_responses(shared, handshake);
     tokio::select! {
-        ending = when_woken(requests.run(&mut from_caller, Some(to_receiver.as_ref()))) => ending,
-        ending = when_woken(responses.run(&mut from_receiver, Some(to_caller.as_ref()))) => ending,
+        ending = requests.run(&mut from_caller, Some(to_receiver.as_ref())) => ending,
+        ending = responses.run(&mut from_receiver, Some(to_caller.as_ref())) => ending,
     }
 }

@@ -3,7 +3,6 @@
 //! The bytes read at once count as one message, for the rules that select messages and for the journal.
 
 use super::path::{Handshake, Path, Piece};
-use super::woken::when_woken;
 use crate::injector::FateReporter;
 use crate::link::{Link, MessageCounter};
 use crate::rule_watch::RuleWatch;
@@ -134,8 +133,7 @@ impl<'a> Flow<'a> {
         let injector = &self.shared.link.injector;
         let sender = self.sender();
         let watch = RuleWatch::new(injector, self.path.lanes.to_vec());
-        let mut lifted = when_woken(watch.lifted());
-        let mut written_to = when_woken(sender.is_written_to.notified());
+        let mut lifted = pin!(watch.lifted());
         let mut alarm = pin!(injector.delay(Duration::ZERO, Duration::ZERO));
         let mut alarm_time = None;
         loop {
@@ -160,13 +158,13 @@ impl<'a> Flow<'a> {
             tokio::select! {
                 biased;
                 () = &mut lifted => {
-                    lifted = when_woken(watch.lifted());
+                    lifted.set(watch.lifted());
                     self.with_path(Path::hasten);
                 }
                 () = self.take_input(from, to) => {}
                 () = has_room => {}
                 () = &mut alarm, if alarm_time.is_some() => alarm_time = None,
-                () = &mut written_to => written_to = when_woken(sender.is_written_to.notified()),
+                () = sender.is_written_to.notified() => {}
             }
         }
     }
