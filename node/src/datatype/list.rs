@@ -29,22 +29,22 @@ pub(super) fn update(
     update: &ListUpdate,
     author: UpdateAuthor,
 ) -> Result<UpdateOutcome, Refusal> {
-    let mut elements: Vec<OrSetEntry> = items.latest().cloned().collect();
-    let length = elements.len() as i64;
+    let length = items.latest().count() as i64;
     let absolute = |index: i64| if index < 0 { index + length } else { index };
     Ok(match update {
         ListUpdate::Push(end, values) => {
             push(items, *end, values, author);
             UpdateOutcome {
                 applied: !values.is_empty(),
-                ..counted(elements.len() + values.len())
+                ..counted(length as usize + values.len())
             }
         }
         ListUpdate::Pop(end, count) => {
-            if *end == ListEnd::Back {
-                elements.reverse();
-            }
-            elements.truncate(*count as usize);
+            let count = *count as usize;
+            let elements: Vec<_> = match end {
+                ListEnd::Front => items.latest().take(count).cloned().collect(),
+                ListEnd::Back => items.latest().rev().take(count).cloned().collect(),
+            };
             UpdateOutcome {
                 applied: length > 0,
                 values: detached(elements.iter().map(|item| &item.value)),
@@ -56,16 +56,18 @@ pub(super) fn update(
         }
         ListUpdate::Put(index, value) => {
             let offset = usize::try_from(absolute(*index)).ok();
-            let Some(element) = offset.and_then(|offset| elements.get(offset)) else {
+            let Some(element) = offset.and_then(|offset| items.latest().nth(offset)) else {
                 let detail = format!("it is {index}; choose -{length} to {}", length - 1);
                 return Err(TypeMismatch::OutOfRange.refusal(&detail));
             };
-            items.put([(element.name.clone(), value.clone())], author);
+            let name = element.name.clone();
+            items.put([(name, value.clone())], author);
             counted(1)
         }
         ListUpdate::Remove(count, value) => {
             // A count of 0 removes all matches. A positive count removes that many from the front, and a negative one from the back.
-            elements.retain(|item| item.value == value);
+            let matches = items.latest().filter(|item| item.value == value);
+            let mut elements = Vec::from_iter(matches.cloned());
             if *count < 0 {
                 elements.reverse();
             }
@@ -77,9 +79,10 @@ pub(super) fn update(
         ListUpdate::Trim(first, last) => {
             let kept = absolute(*first)..=absolute(*last);
             let outside = (0..)
-                .zip(elements)
+                .zip(items.latest())
                 .filter(|(index, _)| !kept.contains(index));
-            remove(items, &outside.map(|(_, item)| item).collect::<Vec<_>>())
+            let elements = Vec::from_iter(outside.map(|(_, item)| item.clone()));
+            remove(items, &elements)
         }
     })
 }
