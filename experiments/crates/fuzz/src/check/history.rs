@@ -19,11 +19,23 @@ pub(crate) struct Ancestry {
     index_of: HashMap<OperationId, usize, FixedState>,
     /// All writes, in the order in which they began.
     writes: Vec<WriteRecord>,
-    /// The indexes of the deletes in `writes`, in ascending order.
-    deletes: Vec<usize>,
+    keys: HashMap<Bytes, KeyWrites, FixedState>,
     /// The writes that the context in the answer to a successful operation covers. It has only the operations whose context a write has
     /// used, and those of several keys.
     answers: BTreeMap<OperationId, CausalPast>,
+}
+
+/// The writes of one key.
+#[derive(Default)]
+struct KeyWrites {
+    /// When each write began, by its [number](WriteRecord::number).
+    starts: Vec<Duration>,
+    /// The indexes of the deletes in [`Ancestry::writes`], in ascending order.
+    deletes: Vec<usize>,
+    /// While pasts are computed: the deletes that have theirs, and all that they may supersede.
+    deleted: WriteSet,
+    /// How many of the `deletes` are in `deleted`.
+    deletes_with_past: usize,
 }
 
 /// What the history says about one write.
@@ -91,19 +103,18 @@ impl Ancestry {
     /// Lists the writes of a run with their times. Their causal pasts are left empty, to be computed later.
     fn list_writes(events: &[Event]) -> Self {
         let mut ancestry = Self::default();
-        let mut writes_per_key: BTreeMap<&Bytes, usize> = BTreeMap::new();
         for event in events {
             match event {
                 Event::Invoked(write) => {
                     let index = ancestry.writes.len();
                     ancestry.index_of.insert(write.id, index);
+                    let key = ancestry.keys.entry(write.key.clone()).or_default();
                     if write.kind == OperationKind::Delete {
-                        ancestry.deletes.push(index);
+                        key.deletes.push(index);
                     }
-                    let count = writes_per_key.entry(&write.key).or_default();
-                    *count += 1;
+                    key.starts.push(write.invoked);
                     ancestry.writes.push(WriteRecord {
-                        number: *count - 1,
+                        number: key.starts.len() - 1,
                         past: CausalPast::default(),
                         key: write.key.clone(),
                         invoked: write.invoked,
@@ -173,19 +184,17 @@ impl Ancestry {
         let Some(write) = self.record(write) else {
             return false;
         };
-        let has_begun_on_key = |other: &&WriteRecord| other.key == write.key && other.invoked <= at;
         let is_old = at.saturating_sub(write.invoked) > memory.within.0;
-        write.is_repeated
-            && (is_old
-                || self.writes.iter().filter(has_begun_on_key).count() > memory.most as usize)
+        write.is_repeated && (is_old || self.keys[&write.key].begun_by(at) > memory.most as usize)
     }
 
     /// True if a write is a delete without a context that its client sent more than once. Each attempt then supersedes whatever its
     /// coordinator finds.
     pub(crate) fn is_repeated_delete(&self, write: OperationId) -> bool {
         self.index_of.get(&write).is_some_and(|index| {
-            let is_delete = self.deletes.binary_search(index).is_ok();
-            is_delete && self.writes[*index].is_repeated_without_context()
+            let write = &self.writes[*index];
+            let is_delete = self.keys[&write.key].deletes.binary_search(index).is_ok();
+            is_delete && write.is_repeated_without_context()
         })
     }
 
@@ -221,11 +230,11 @@ impl Ancestry {
         }
         // A delete that is retried on another node takes a new context there, so it may supersede a write that has superseded it.
         // The replica then holds neither of the two.
-        let deletes = self.deletes.iter().map(|index| &self.writes[*index]);
+        let key = &reached.writes.iter().find_map(record_of)?.key;
+        let deletes = (self.keys[key].deletes.iter()).map(|index| &self.writes[*index]);
         for delete in deletes.filter(|delete| delete.is_repeated_without_context()) {
             let supersede_each_other = |write: &WriteRecord| {
-                write.key == delete.key
-                    && write.past.perhaps.contains(delete.number)
+                write.past.perhaps.contains(delete.number)
                     && delete.past.perhaps.contains(write.number)
             };
             if reached
@@ -250,18 +259,21 @@ impl Ancestry {
         let index = self.index_of[&write.id];
         let context = write.context_from.and_then(|from| self.answers.get(&from));
         let mut past = context.cloned().unwrap_or_default();
+        let record = &mut self.writes[index];
+        let key = self.keys.get_mut(&write.key).expect("all keys are listed");
         // An update, or a delete without a context, supersedes the versions that its coordinator finds.
         let is_update = write.context_from == Some(write.id);
         if is_update || write.kind == OperationKind::Delete && past.surely.is_empty() {
-            let until = self.writes[index].ended;
-            let key = &self.writes[index].key;
-            for (other_index, other_write) in self.writes.iter().enumerate() {
-                if other_index != index && other_write.key == *key && other_write.invoked <= until {
-                    past.perhaps.insert(other_write.number);
-                }
-            }
+            let mut begun = WriteSet::below(key.begun_by(record.ended));
+            begun.remove(record.number);
+            past.perhaps.join(&begun);
         }
-        self.writes[index].past = past;
+        if write.kind == OperationKind::Delete {
+            key.deleted.insert(record.number);
+            key.deleted.join(&past.perhaps);
+            key.deletes_with_past += 1;
+        }
+        record.past = past;
     }
 
     /// Computes which writes the context in the answer to a successful operation covers. For a read, these are the versions that it
@@ -277,16 +289,24 @@ impl Ancestry {
             covered.add_write(self.writes[*index].number, &self.writes[*index].past);
         }
         // A read does not list the tombstones that it found, so it may cover any delete of its key that began before it returned.
-        if operation.kind == OperationKind::Get {
-            for index in &self.deletes {
-                let delete = &self.writes[*index];
-                if delete.key == operation.key && delete.invoked <= operation.returned {
-                    covered.perhaps.insert(delete.number);
-                    covered.perhaps.join(&delete.past.perhaps);
-                }
+        if operation.kind == OperationKind::Get
+            && let Some(key) = self.keys.get(&operation.key)
+        {
+            covered.perhaps.join(&key.deleted);
+            let later = key.deletes[key.deletes_with_past..].iter();
+            let later = later.map(|index| &self.writes[*index]);
+            for delete in later.take_while(|delete| delete.invoked <= operation.returned) {
+                covered.perhaps.insert(delete.number);
             }
         }
         self.answers.insert(operation.id, covered);
+    }
+}
+
+impl KeyWrites {
+    /// The number of writes that began at or before `at`.
+    fn begun_by(&self, at: Duration) -> usize {
+        self.starts.partition_point(|start| *start <= at)
     }
 }
 
@@ -308,6 +328,13 @@ impl CausalPast {
 }
 
 impl WriteSet {
+    /// The writes whose numbers are below `end`.
+    fn below(end: usize) -> Self {
+        let mut words = vec![u64::MAX; end / 64];
+        words.push((1 << (end % 64)) - 1);
+        Self(words)
+    }
+
     fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
     }
@@ -332,6 +359,12 @@ impl WriteSet {
             self.0.resize(index / 64 + 1, 0);
         }
         self.0[index / 64] |= 1 << (index % 64);
+    }
+
+    fn remove(&mut self, index: usize) {
+        if let Some(word) = self.0.get_mut(index / 64) {
+            *word &= !(1 << (index % 64));
+        }
     }
 
     /// Adds all writes of `other` to this set.
