@@ -318,8 +318,7 @@ impl OperationFinder {
 
     /// Collects the findings about the operation that has just returned. Must be called before the next event is observed.
     fn open(&mut self, operation: &Operation, verdict: Option<Verdict>) -> ExplainedOperation {
-        let missed = self.judge.missed().iter();
-        let missed = missed.max_by_key(|(_, finish)| *finish).copied();
+        let missed = self.judge.newest_missed();
         let nodes = operation.answered.iter();
         let attributions =
             nodes.filter_map(|node| Some((*node, self.evidence.blame(operation, missed?, *node))));
