@@ -91,7 +91,7 @@ fn unpack(text: &str) -> Option<Vec<Span>> {
 /// The beginning of a packed text. Only digits and `+` follow.
 pub const PACKED: &str = "steps-ns:";
 /// More latencies than this are packed.
-const MAX_LISTED: usize = 100;
+pub const MAX_LISTED: usize = 100;
 
 #[cfg(test)]
 mod tests {

@@ -11,7 +11,7 @@ use std::io::{self, Error};
 use std::path::Path;
 use tidemark_console::limited::{MAX_RESULT_BYTES, read_at_most};
 use tidemark_core::file::{Durability, replace};
-use tidemark_network::distribution::samples::PACKED;
+use tidemark_network::distribution::samples::{MAX_LISTED, PACKED};
 
 /// The text of a plan, with the name of their file in place of any packed latencies.
 #[must_use]
@@ -22,7 +22,9 @@ pub fn shortened(plan: &str) -> String {
 
 /// Saves the packed latencies of a `manifest` in its `folder`, and returns the text that is left to be written.
 pub fn set_aside(manifest: &str, folder: &Path) -> io::Result<String> {
-    let (text, names) = separate(manifest);
+    // If a user's own text looks like a reference, JSON's escape for the colon sets it apart.
+    let manifest = manifest.replace("stored:latencies-", "stored\\u003alatencies-");
+    let (text, names) = separate(&manifest);
     for (packed, name) in names {
         let own = folder.join(&name);
         // With a hard link, a run's folder is complete even if it is moved out of its sweep. Some file systems have no such links.
@@ -65,18 +67,22 @@ fn separate(mut text: &str) -> (String, BTreeMap<&str, String>) {
     let mut short = String::new();
     let mut names = BTreeMap::new();
     while let Some(start) = text.find(PACKED) {
-        let (before, rest) = text.split_at(start);
-        // A search for one character is fast even without optimization. Within JSON, the closing quote of TOML has a backslash.
-        let packed = rest
-            .split('"')
-            .next()
-            .unwrap_or(rest)
-            .trim_end_matches('\\');
+        let steps = text[start + PACKED.len()..].bytes();
+        let length = steps
+            .take_while(|byte| matches!(byte, b'0'..=b'9' | b'+'))
+            .count();
+        let (found, rest) = text.split_at(start + PACKED.len() + length);
+        text = rest;
+        // A packed list is longer, so this is a user's own text.
+        if length <= 2 * MAX_LISTED {
+            short += found;
+            continue;
+        }
+        let (before, packed) = found.split_at(start);
         let name = names
             .entry(packed)
             .or_insert_with(|| file_name(packed.as_bytes()));
         short.extend([before, STORED, name]);
-        text = &rest[packed.len()..];
     }
     (short + text, names)
 }
@@ -130,3 +136,28 @@ fn split_name(text: &str) -> Option<(&str, &str)> {
 /// Comes before the name of a file of latencies.
 const STORED: &str = "stored:";
 const HASH_DIGITS: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    /// If this fails, a question that mentions packed latencies is mangled, or makes its result unreadable.
+    #[test]
+    fn a_user_s_text_stays_text() {
+        let question = "Is steps-ns:5 in 'stored:latencies-0123456789abcdef.txt'?";
+        let samples = format!("{PACKED}1{}", "+0".repeat(MAX_LISTED));
+        let manifest = json!({ "question": question, "samples": samples });
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("manifest.json");
+        let text = set_aside(&manifest.to_string(), folder.path()).unwrap();
+        fs::write(&path, &text).unwrap();
+
+        let stored: Value = serde_json::from_str(&text).unwrap();
+        assert_eq!(stored["question"], question);
+        assert!(stored["samples"].as_str().unwrap().starts_with(STORED));
+        let read: Value = serde_json::from_slice(&read_manifest(&path).unwrap()).unwrap();
+        assert_eq!(read, manifest);
+        assert_eq!(shortened(question), question);
+    }
+}
