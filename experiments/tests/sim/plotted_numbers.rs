@@ -124,7 +124,7 @@ fn only_bounded_intervals_have_bands() {
     }
 }
 
-/// If this fails, a sweep's stored figures give another plot than its runs do, or are used although a run is gone.
+/// If this fails, a sweep's stored figures give another plot than its runs do, or are used although a run has changed or is gone.
 #[test]
 fn stored_figures_give_the_same_plot_as_the_runs() {
     let bench = Workbench::with_plan(&format!(
@@ -146,8 +146,19 @@ fn stored_figures_give_the_same_plot_as_the_runs() {
     std::fs::rename(sweep.join("aside"), sweep.join("metrics.json")).unwrap();
 
     // With damaged figures in a run, only the stored figures can give a plot.
-    bench.write("results/latest/runs/rate-50-3/metrics.json", "");
+    let damaged = std::fs::File::create(sweep.join("runs/rate-50-3/metrics.json")).unwrap();
+    let summed_at = sweep
+        .join("metrics.json")
+        .metadata()
+        .unwrap()
+        .modified()
+        .unwrap();
+    damaged.set_modified(summed_at).unwrap();
     assert_eq!(plot(), of_runs);
+    damaged
+        .set_modified(summed_at + std::time::Duration::from_secs(1))
+        .unwrap();
+    bench.says("plot results/latest --y stale --out a.svg", 4);
     std::fs::remove_dir_all(sweep.join("runs/rate-50-3")).unwrap();
     assert_ne!(plot(), of_runs);
 }

@@ -4,6 +4,7 @@ use super::lean::FullFiguresAdvice;
 use super::{FIGURES, RunFolder, SweepFolder, SweepManifest, sweep_plots};
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use std::path::Path;
 use tidemark_console::bundle;
 use tidemark_harness::run_dir::{RunDir, RunManifest};
 use tidemark_metrics::estimate::Estimate;
@@ -100,16 +101,20 @@ impl SweepFolder {
             mut figures,
             doubts,
         } = RunDir::at(self.path().to_owned()).read_json(FIGURES).ok()?;
-        let complete = facts
-            .cells
-            .iter()
-            .map(|cell| self.complete_runs(facts, &cell.slug).count() as u64);
+        // A run whose figures were computed again since then is not among those that the sweep has summed up.
+        let computed_at = |folder: &Path| folder.join(FIGURES).metadata().ok()?.modified().ok();
+        let summed_at = computed_at(self.path())?;
+        let complete = facts.cells.iter().map(|cell| {
+            let runs = self.complete_runs(facts, &cell.slug);
+            let are_summed = runs.map(|(_, run)| (computed_at(&run)? <= summed_at).then_some(1));
+            are_summed.sum::<Option<u64>>()
+        });
         let is_lean = (self.plans(facts).ok()?.iter().flatten()).any(|plan| !plan.figures.is_all());
         let is_in_doubt = doubts
             .iter()
             .flat_map(Map::keys)
             .any(|name| facts.report.contains(name));
-        if !complete.eq(runs.iter().copied()) || is_lean || is_in_doubt {
+        if !complete.eq(runs.iter().copied().map(Some)) || is_lean || is_in_doubt {
             return None;
         }
         // JSON has no number for the open end of an interval.
