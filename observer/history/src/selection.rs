@@ -87,7 +87,7 @@ impl Words {
             match read::event(EVENTS_TABLE, &mut row) {
                 Ok(Event::Stored(stored)) => words.add(nanoseconds(stored.at).to_string()),
                 Ok(Event::Sent { operation, k, .. }) if operations.contains(&operation) => {
-                    words.add(k.to_string())
+                    words.add(k.to_string());
                 }
                 _ => {}
             }
@@ -134,12 +134,15 @@ impl Read for Sieve<'_> {
             return Ok(length);
         }
 
-        // The first and the last line of a block are kept, because they may be incomplete. That also keeps the header.
+        // The first and the last line of a block are kept, because they may be incomplete. That also keeps the header. The last whole line
+        // is kept too, because a killed run may end within the next one.
+        let last_break = block.iter().rposition(|byte| *byte == b'\n');
         let mut start = 0;
         let mut kept = 0;
         while start < length {
             let end = start + (&block[start..]).skip_until(b'\n')?;
-            if start == 0 || end == length || self.words.are_in(&block[start..end], self.columns) {
+            let is_at_an_end = start == 0 || last_break.is_none_or(|last| end > last);
+            if is_at_an_end || self.words.are_in(&block[start..end], self.columns) {
                 block.copy_within(start..end, kept);
                 kept += end - start;
             }
@@ -183,3 +186,19 @@ const EVENTS_COLUMNS: &[Column] = &[
 ];
 const FATES_COLUMNS: &[Column] = &[Column::of(FATES, "k"), Column::of(FATES, "faulty")];
 const UPKEEP_COLUMNS: &[Column] = &[Column::of(UPKEEP, "operation")];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, the story of a killed run ends too early.
+    #[test]
+    fn the_last_whole_line_is_kept() {
+        let table = "header\nother\nwanted\nother\nlast\ncut sh";
+        let words = Rc::new(Words::of(["wanted"]));
+        let mut sieve = sifted(boxed(table.as_bytes()), &[Column(0)], &words);
+        let mut block = [0; 64];
+        let length = sieve.read(&mut block).unwrap();
+        assert_eq!(&block[..length], b"header\nwanted\nlast\ncut sh");
+    }
+}
